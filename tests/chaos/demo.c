@@ -40,7 +40,7 @@ enum {
     WARM_MS = 100000,
     STOOD_STILL_MS = 1000,
     KINDS_MAX = 64,
-    WORKERS_VARIANT = 2, /* see run_workers */
+    WORKERS_VARIANT = 2, /* the argument of run_workers, which chooses the number of workers */
 };
 
 /* One phase of the demo, with its results. */

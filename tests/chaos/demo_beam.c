@@ -46,7 +46,7 @@ enum { ELIXIR_1, ELIXIR_2, C_1, C_2, SERVERS };
 static const char *const servers[SERVERS] = {"elixir_1", "elixir_2", "c_1", "c_2"};
 
 enum { ELIXIR, NATIVE, KINDS };
-static const char *const kinds[KINDS] = {"elixir", "native"}; /* the capabilities */
+static const char *const kinds[KINDS] = {"elixir", "native"}; /* the capability of each kind of node */
 static const char *const languages[KINDS] = {"Elixir", "C"};
 
 struct tally {

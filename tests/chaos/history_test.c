@@ -141,8 +141,8 @@ TEST(reply_without_an_activation_is_detected)
     answered_by(add_call(&h, 10, 20, MESH_OK), NODE_A, 1, 10);   /* before the process started */
     answered_by(add_call(&h, 110, 120, MESH_OK), NODE_A, 1, 10); /* after the process ended */
     answered_by(add_call(&h, 60, 70, MESH_OK), NODE_A, 2, 10);   /* from an unknown activation */
-    answered_by(add_call(&h, 60, 70, MESH_OK), NODE_A, 1, 9);    /* under an earlier epoch */
-    answered_by(add_call(&h, 60, 70, MESH_OK), NODE_B, 1, 10);   /* on another node */
+    answered_by(add_call(&h, 60, 70, MESH_OK), NODE_A, 1, 9);    /* an answer with an earlier epoch */
+    answered_by(add_call(&h, 60, 70, MESH_OK), NODE_B, 1, 10);   /* an answer from another node */
     answered_by(add_call(&h, 60, 70, MESH_OK), NODE_A, 1, 10);
     add_call(&h, 60, 70, MESH_ELOST);
     history_close(&h, NULL, 0);

@@ -82,7 +82,7 @@ struct load {
     uint32_t keys[LOAD_KEYS_MAX], key_count; /* a ring of the latest keys; generator's thread only */
     /* With `posts`, limits the load to reads and repeats of the last key. Any thread may set it. */
     _Atomic bool quiet;
-    _Atomic uint64_t probe_ns; /* see load_probe */
+    _Atomic uint64_t probe_ns; /* the time of the last load_probe */
 
     uint64_t tags, wrong_tags; /* the tags that load_audit_tags found, and the wrong or missing ones */
 

@@ -15,7 +15,7 @@ struct poison_setup {
     const char *name;
     uint32_t nodes; /* a single node uses a file store, and several use PostgreSQL */
     bool crash_reports;
-    uint32_t quarantine_ms; /* 0: the default */
+    uint32_t quarantine_ms; /* 0 selects the nodes' default */
     uint32_t restart_ms;
     uint32_t crowd; /* the number of extra idle processes with snapshots, which a crashed node must also hand off */
 };

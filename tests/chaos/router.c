@@ -26,7 +26,7 @@ struct packet {
 struct port {
     uint8_t host;
     _Atomic uint32_t delay_ms;
-    struct packet *queue; /* a ring of QUEUE_PACKETS */
+    struct packet *queue; /* a ring buffer of QUEUE_PACKETS packets */
     size_t first, count;
 };
 

@@ -18,14 +18,14 @@ enum stage_network { STAGE_LOOPBACK, STAGE_BRIDGED, STAGE_ROUTED };
 
 /* A loopback port that is reserved, so that no other program gets it. A listener with SO_REUSEADDR can bind it. */
 struct stage_port {
-    uint16_t port; /* 0: none */
+    uint16_t port; /* 0 if no port is reserved */
     /* The reserving socket, or -1 in a namespace, where a fixed port below the ephemeral range is used. */
     int fd;
 };
 
 struct stage {
     bool apart;
-    struct router *router; /* NULL, unless STAGE_ROUTED */
+    struct router *router; /* NULL unless the network is STAGE_ROUTED */
     size_t machines;
     int home;                       /* the program's original namespace, or -1 */
     int spaces[STAGE_MACHINES_MAX]; /* the namespace of each machine, or -1 */

@@ -37,7 +37,7 @@ struct sender {
     uint64_t seed;
     pthread_t thread;
     mesh_task *task;
-    mesh_queue *queue;      /* only if the sender is a thread */
+    mesh_queue *queue;      /* exists only if the sender is a thread */
     uint32_t next[ACTORS];  /* the next message number for each actor */
     mesh_pid known[ACTORS]; /* the pid in each actor's last reply */
     long sent, acknowledged, calls, outcomes, queued, taken;

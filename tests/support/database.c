@@ -232,7 +232,8 @@ static bool database_make_folder(struct database *d, bool synced)
 
 bool database_create(struct database *d, bool synced)
 {
-    const char *const segments = synced ? NULL : "--wal-segsize=1"; /* less to write, and to copy to a standby */
+    /* Small WAL segments mean less to write, and less to copy to a standby. */
+    const char *const segments = synced ? NULL : "--wal-segsize=1";
     const char *const words[] = {"initdb",    "-D",         "data", "-A",   "trust",  "-U", "postgres",
                                  "--no-sync", "--locale=C", "-E",   "UTF8", segments, NULL};
     if (!database_make_folder(d, synced))

@@ -46,7 +46,7 @@ struct scripted_state {
 /* A running callback. */
 struct scripted_frame {
     mesh_process *self;
-    struct scripted_state *state; /* in `snapshot`, a copy */
+    struct scripted_state *state; /* the process's state; in `snapshot`, a copy of it */
     enum scripted_callback callback;
     mesh_term argument; /* a handler's script, a snapshot or a reason; nil in `snapshot` */
 };

@@ -166,7 +166,7 @@ template <class T> constexpr mesh::module<T> durable(const char *name)
 {
     mesh::module<T> module(name);
     module.durable = true;
-    module.post_attempts = module.reminder_attempts = 4; // ATTEMPTS in poison.c
+    module.post_attempts = module.reminder_attempts = 4; // must match ATTEMPTS in poison.c
     module.post_retry_ms = module.reminder_retry_ms = 10;
     return module;
 }

@@ -49,8 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (convert_read((mesh_bytes){data, size}, &term, &reason) != MESH_OK) {
         if (reason.text[0] == '\0' || term.len != 0)
             abort();
-        /* A $term can nest the result more deeply than a valid term allows. */
-    } else if (mesh_term_check(term.data, term.len, NULL, NULL) == MESH_OK) {
+    } else if (mesh_term_check(term.data, term.len, NULL, NULL) == MESH_OK) { /* a $term may nest too deeply */
         if (convert_write(mesh_buf_term(&term), &json) != MESH_OK)
             abort();
         if (convert_read(mesh_buf_bytes(&json), &term, &reason) == MESH_OK) {

@@ -16,9 +16,8 @@ static void check_value(const struct settings *s, enum setting which)
     settings_init(&again);
     if (v->origin != FROM_FILE || v->line == 0 || !settings_begin(&again, which, FROM_FILE, v->line, &reason))
         abort();
-    const bool otherwise =
-        /* The value is the default's word, such as "never". */
-        row->default_text != NULL && v->text == NULL && v->number == row->default_value;
+    /* The value may be the word for the default, such as "never". */
+    const bool otherwise = row->default_text != NULL && v->text == NULL && v->number == row->default_value;
     if (row->kind == SETTING_KIND_TEXT && !otherwise &&
         (!v->text || !settings_put(&again, which, v->text, strlen(v->text), &reason)))
         abort();

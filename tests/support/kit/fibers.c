@@ -17,7 +17,7 @@
 enum { FIBERS_STACK_BYTES = 1 << 20 };
 
 struct fiber {
-    struct list link;     /* in `suspended` */
+    struct list link;     /* the entry in the list fibers.suspended */
     struct world_job job; /* job.function is NULL once the job has returned */
     bool for_event;
     uint64_t until_ns;

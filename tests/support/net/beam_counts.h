@@ -8,7 +8,7 @@
 
 struct beam_counts {
     uint32_t actors; /* actors that are cached or have requests */
-    uint32_t known;  /* the monitored ones among them */
+    uint32_t known;  /* those of the actors that are monitored */
 };
 
 static inline void beam_count(struct membership *m, struct beam_counts *counts)

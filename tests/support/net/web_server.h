@@ -15,7 +15,7 @@ struct web_seen {
     unsigned number;  /* the index among all requests of the server, from 0 */
     const char *path; /* includes the query */
     const char *head; /* the bytes as sent, from the request line to the empty line */
-    mesh_bytes body;  /* followed by a NUL */
+    mesh_bytes body;  /* the request's body, followed by a NUL */
 };
 
 /* Scripts run concurrently, and must not use cmocka's assertions. */

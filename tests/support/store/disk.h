@@ -21,7 +21,7 @@ extern struct disk {
     _Atomic uint32_t any_fails;   /* number of writes, truncations and syncs that fail */
     _Atomic uint32_t spared;      /* number of operations that succeed before the failures begin */
     _Atomic bool journal_hangs;   /* syncs of the journal do not return while this is set */
-    _Atomic bool table_hangs;     /* likewise for the table, which a merge writes */
+    _Atomic bool table_hangs;     /* like journal_hangs, for the table file, which a merge writes */
     _Atomic uint32_t hanging;     /* number of threads that wait in a hanging sync */
 } disk;
 

@@ -330,7 +330,7 @@ static int fake_read_one(struct fake *f, struct store_read *read, bool is_first,
     return error;
 }
 
-/* A fault in a later read ends the batch before it. */
+/* Serves a batch of reads. If a later read has a fault, the batch ends before that read. */
 static int fake_read(void *context, struct store_read *const *reads, uint32_t *count, store_reason *why)
 {
     struct fake *f = context;

@@ -255,7 +255,7 @@ TEST(reply_after_a_timeout_is_dropped)
     beam_expect(&s->beam, "put(k, rpc:async_call('" C_NODE "', " PRICING ", later, [])), ok", "ok");
     gate_await(&noted, before + 2);
     beam_expect(&s->beam, "'MESH_OK' = " RPC("pay", "[]") ", rpc:yield(get(k))", "paid");
-    /* The same through the older protocol of rex. */
+    /* Repeats the deferred reply through the older protocol of rex. */
     beam_expect(&s->beam,
                 "put(k, gen_server:send_request({rex, '" C_NODE "'}, {call, " PRICING
                 ", later, [], group_leader()})), ok",

@@ -20,6 +20,7 @@
 
 enum { BEAM_DEADLINE_MS = 300000 }; /* one test starts four BEAMs in sequence */
 
+/* A child program, and the output that it has printed. */
 struct child {
     uv_process_t process;
     uv_pipe_t out;

@@ -351,7 +351,7 @@ static void refuse_all(uv_udp_t *udp, ssize_t len, const uv_buf_t *buf, const st
     if (len < 12 || from == NULL)
         return;
     buf->base[2] = (char)(buf->base[2] | 0x80);         /* marks it as a response */
-    buf->base[3] = (char)((buf->base[3] & 0xF0) | 0x2); /* SERVFAIL */
+    buf->base[3] = (char)((buf->base[3] & 0xF0) | 0x2); /* sets the response code to SERVFAIL */
     uv_buf_t answer = uv_buf_init(buf->base, (unsigned)len);
     assert_int_equal(uv_udp_try_send(udp, &answer, 1, from), len);
 }

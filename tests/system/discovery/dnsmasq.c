@@ -91,7 +91,8 @@ static void run(const struct dnsmasq *d, const char *const *more, const char *us
 static void await_reply(struct dnsmasq *d)
 {
     enum { RETRY_MS = 5, TRIES = 6000 };
-    static const uint8_t query[] = {0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 1, 'x', 0, 0, 1, 0, 1}; /* x. IN A */
+    /* A DNS query for the A record of the name "x". */
+    static const uint8_t query[] = {0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 1, 'x', 0, 0, 1, 0, 1};
     const struct sockaddr_in to = {
         .sin_family = AF_INET, .sin_port = htons(d->port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     struct pollfd reply = {.fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), .events = POLLIN};

@@ -27,7 +27,8 @@ static size_t make_answer(uint8_t *message, const struct truncating_dns_answer *
     message[7] = (uint8_t)a->records;
     memset(message + 8, 0, 4);
     if (a->referral) {
-        static const uint8_t server[] = {0xC0, HEADER_BYTES, 0, 2, 0, 1, 0, 0, 0, 0, 0, 2, 0xC0, HEADER_BYTES}; /* NS */
+        /* An NS record that refers to the queried name. */
+        static const uint8_t server[] = {0xC0, HEADER_BYTES, 0, 2, 0, 1, 0, 0, 0, 0, 0, 2, 0xC0, HEADER_BYTES};
         message[2] = 0x81;
         message[3] = 0;
         message[9] = 1;

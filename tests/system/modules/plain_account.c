@@ -8,7 +8,7 @@
 #include <mesh.h>
 
 struct ledger {
-    int version; /* the example saves it too */
+    int version; /* the example's account saves a version too */
     int64_t balance;
 };
 

@@ -638,7 +638,7 @@ TEST(a_second_crash_is_blamed_and_the_drain_continues)
 TEST(a_terminate_that_always_crashes_loses_no_state)
 {
     begin(&(struct setup){.workers = 2});
-    for (int i = 0; i < 2 * CRASH_MAX + 200; i++) { /* half of them are on the victim */
+    for (int i = 0; i < 2 * CRASH_MAX + 200; i++) { /* about half of these ids are on the victim */
         char id[ID_SIZE];
         snprintf(id, sizeof id, "trap%d", i);
         call_without_waiting(id, "{:trap, :terminate}");
