@@ -4,7 +4,8 @@
 
 #include "cluster/shards/state.h"
 
-enum { BUSY_MAX = 65536 /* the most local busy processes per capability, and the most remote ones */ };
+/* The most busy processes of one capability. Local and remote ones count separately. */
+enum { BUSY_MAX = 65536 };
 
 /* A busy process, on this node or reported by a peer. */
 struct busy {

@@ -81,7 +81,7 @@
     X(STAMP, "stamp", NUMBER)     /* the stamp that the sender has last written to its database */                     \
     X(SAW, "saw", NUMBER)         /* 1: the sender has read the receiver's stamp */                                    \
     X(ROOM, "room", NUMBER)       /* the bytes of snapshots that the sender accepts in one message */                  \
-    X(TIES, "ties", BYTES)        /* in a `piece`: bytes of the ties of that snapshot */                               \
+    X(TIES, "ties", BYTES)        /* in a `piece`: part of the process's timers and subscriptions */                   \
     X(DATA, "data", BYTES)
 
 enum op {

@@ -4,8 +4,9 @@
  * A name is dialled while it is not linked, and
  * - a source lists it; or
  * - it is *remembered*: a C node whose link has ended, or to which a peer is linked. This lasts for a day. The dial
- * accepts that creation, or another one that is alone: the node has restarted, and has found no running peer. One that
- * has peers ends the dials, because another cluster may have reused the address.
+ *   accepts the remembered creation (run) of the node. It also accepts another creation that is alone, which means that
+ *   the node has restarted and has found no running peer. Another creation that has peers ends the dials, because
+ *   another cluster may have reused the address.
  *
  * A new name is due at once, and so is a C node whose link was lost. Failures back off to ROSTER_RETRY_MS, or to
  * ROSTER_MEMORY_RETRY_MS. A starting node waits longer than that, so it never serves before the nodes that know it have
@@ -38,7 +39,7 @@ enum {
     ROSTER_STRANGERS_MAX = 128,          /* the most untrusted names that are dialled at once */
     ROSTER_PER_SECOND = 32,              /* the default limit on a source's dials per second */
     ROSTER_RETRY_MS = DEFAULT_REDIAL_MS, /* longest delay between the dials of a trusted name */
-    /* The longest delay once a name has been unlisted and remembered for ROSTER_RECENT_MS. */
+    /* The longest delay for an unlisted name that has been remembered for ROSTER_RECENT_MS. */
     ROSTER_MEMORY_RETRY_MS = 2000,
     ROSTER_SLOW_RETRY_MS = 5000, /* longest delay if the name is untrusted, or this node's alias */
     ROSTER_RECENT_MS = 60000,
