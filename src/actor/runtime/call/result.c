@@ -16,7 +16,8 @@
 #include "base/term/local_buf.h"
 #include "base/util/hot_path.h"
 
-enum { RESULT_SPARED_BYTES = 16 << 10 }; /* a handler keeps one released result that is larger, and then none */
+/* A handler keeps at most one released result above this size, and none after it. */
+enum { RESULT_SPARED_BYTES = 16 << 10 };
 
 /* ---- Remote processes ---- */
 
@@ -128,9 +129,10 @@ struct message *result_take_tracked(struct coroutine *c)
     struct message *results = c->results;
     c->results = NULL;
     for (struct message *m = results; m != NULL; m = m->list_next) {
-        if (m->local) /* the callee, which may still run, is on this worker */
+        if (m->local) /* the callee may still be running on this worker, so the reference count must become atomic */
             m->local = false;
-        if (m->waiter != WAITER_COROUTINE) /* a call to another runtime; mesh_result_release must ignore it too */
+        /* The result is from another runtime; mesh_result_release must ignore it too. */
+        if (m->waiter != WAITER_COROUTINE)
             m->waiter = WAITER_COROUTINE;
     }
     return results;
@@ -198,10 +200,10 @@ static void result_release_at_home(struct worker *w, struct deferred *p)
     message_unref(w->runtime, w, message_of_item(p));
 }
 
-/* A program may still point into a result that it has released, and a long loop releases its results to bound its
- * memory. To serve both, a handler whose state or result is copied keeps its first results until it returns, and a task
- * keeps the strings and lists of its latest ones, including those that its blocking function releases. Returns
- * whether m must stay tracked. */
+/* A program may still point into a result that it has released, but a long loop relies on releasing results to bound
+ * its memory. To allow for both, a handler whose state or result is copied keeps its first results until it returns,
+ * and a task keeps the strings and lists of its latest ones, including those that its blocking function releases.
+ * Returns whether m must stay tracked. */
 static bool result_spare(const struct message *m)
 {
     struct coroutine *c = (struct coroutine *)state_pins_caller();

@@ -276,7 +276,8 @@ void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int err
 ON_PATH bool ticket_end_fast(struct runtime *rt, struct worker *w, struct message *m, mesh_term value, uint64_t number,
                              const struct block *place)
 {
-    const uint64_t ticket = atomic_load_explicit(&m->ticket, memory_order_relaxed); /* ticket_close acquires */
+    /* Relaxed, because ticket_close acquires. */
+    const uint64_t ticket = atomic_load_explicit(&m->ticket, memory_order_relaxed);
     bool deferred;
     if (m->waiter != WAITER_COROUTINE || m->home != w || m->gated || m->watched || m->init_arg.block != NULL ||
         (ticket & TICKET_RETURNED) != 0 || number == 0 || place->len > MESSAGE_INLINE)
@@ -288,7 +289,7 @@ ON_PATH bool ticket_end_fast(struct runtime *rt, struct worker *w, struct messag
         block_release(reply.block);
         return false;
     }
-    assert(!deferred); /* no handler on this node has the call */
+    assert(!deferred); /* no handler on this node is handling the call */
     if (value.len > MESSAGE_INLINE)
         m->reply = reply;
     else

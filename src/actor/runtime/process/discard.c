@@ -30,7 +30,8 @@ static bool discard_is_loss(enum discard_cause cause)
     return discard_rules[cause].weight != NO_LOSS;
 }
 
-/* An info does not, since a node cannot keep others from sending to the pids that its drain or stop ends. */
+/* Whether a discard fails a drain or a stop. A discarded info never does, since a node cannot keep others from sending
+ * to the pids that its drain or stop ends. */
 static bool discard_fails_ending(enum discard_kind kind, enum discard_cause cause)
 {
     return kind != DISCARD_INFO && discard_rules[cause].weight == ENDING_LOSS;

@@ -39,7 +39,7 @@ struct discards {
     /* A message was lost since the last report. It is set after the count, and cleared before the counts are read, all
      * sequentially consistent. So a report sees the count, or leaves this set. */
     atomic_bool is_unreported;
-    uint64_t reported[DISCARD_KINDS][DISCARD_CAUSES], next_report_ns; /* only for discards_report */
+    uint64_t reported[DISCARD_KINDS][DISCARD_CAUSES], next_report_ns; /* used only by discards_report */
 };
 
 void discards_init(struct discards *discards);

@@ -1,4 +1,5 @@
-/* The outcome of each way in which a process ends, and the errors that are no crashes while it ends: see ending.h. */
+/* The outcome of each way in which a process ends, and the errors that do not count as crashes while it ends: see
+ * ending.h. */
 #include "actor/runtime/process/ending.h"
 
 #include "actor/runtime/actor_module.h"

@@ -78,9 +78,10 @@ void ending_account_state(struct coroutine *c, enum ending_cause cause);
 /* Returns the discard cause for the queued messages of an ending process, which fail with `error`. */
 enum discard_cause ending_mailbox_cause(const struct coroutine *c, enum ending_cause cause, int error);
 
-/* Returns NULL if the process may be stopped. If it is durable only because its node has a store, a stop would keep a
- * state that its program may rely on dropping, as at a logout. Unless the running message has asked to forget or to
- * save that state, this then logs a refusal, and returns its remedy. */
+/* Returns NULL if the process may be stopped, or else logs a refusal and returns a text with the remedy. A stop is
+ * refused if the process is durable only because its node has a store, and the running message has asked neither to
+ * forget nor to save the state. Such a stop would keep a state that the program may rely on dropping, as at a
+ * logout. */
 const char *ending_check_stop(const struct mesh_process *self);
 
 #endif

@@ -33,10 +33,12 @@ static bool failure_ends_chain(const struct message *m)
     return m != NULL && m->kind == MESSAGE_INFO && m->from_timer && m->is_chained;
 }
 
-/* Three failures of a durable process must end its activation, which loses nothing that is saved:
- * - One of the runtime's own work. No handler has run, so no message is to blame.
- * - One of a merge. Undoing it would restore the state that has lost.
- * - One of a timer that a start has set without a delay. The undo would run restore, and so repeat it without end. */
+/* Whether a failure of a durable process must end its activation, which loses nothing that is saved. That is so in
+ * three cases.
+ *
+ * First, the runtime's own work has failed. No handler has run, so no message is to blame. Second, a merge has failed.
+ * Undoing it would restore the state that has lost. Third, a timer that init or restore has set without a delay has
+ * failed. The undo would run restore, and so repeat the timer without end. */
 static bool failure_needs_new_activation(const struct coroutine *c, const struct message *m)
 {
     return c->self.requests.access == ACCESS_NONE || (m != NULL && m->kind == MESSAGE_CONFLICT) ||
@@ -82,10 +84,10 @@ static bool failure_may_restore(const struct coroutine *c)
            !state_pins_has(c->self.runtime, actor_module_state(a));
 }
 
-/* A chain that a start has begun must go on, so its timer is repeated. restore runs too, and may replace that timer,
- * unless it would drop deferred replies or fail again at once. Only restore knows whether another chain should go on,
- * or a timer whose step has saved a part. Otherwise a timer is repeated only if its undone step has asked for that,
- * since its handler may have had effects. */
+/* A chain of timers that init or restore has begun must go on, so its timer is repeated. restore runs too, and may
+ * replace that timer, unless running it would drop deferred replies or fail again at once. For any other chain, and for
+ * a timer whose step was partly saved, only restore knows whether to go on. If restore does not run, such a timer is
+ * repeated only if its undone step has set it again, since its handler may have had effects. */
 bool failure_resumes_timers(struct coroutine *c, const struct message *m, const uint64_t *next_ms)
 {
     struct actor *a = c->self.actor;
@@ -96,7 +98,8 @@ bool failure_resumes_timers(struct coroutine *c, const struct message *m, const 
     const bool is_left_to_restore = restores && (!m->is_of_start || (has_saved_part && next_ms == NULL));
     const uint64_t delay_ms = m->is_of_start || next_ms == NULL ? m->delay_ms : *next_ms;
     if (!is_left_to_restore && (m->is_of_start || next_ms != NULL))
-        (void)ties_repeat_timer(c, m, delay_ms > 0 ? delay_ms : FAILURE_RETRY_MS); /* a failure counts for a limit */
+        /* A failure is counted as a limit that was reached. */
+        (void)ties_repeat_timer(c, m, delay_ms > 0 ? delay_ms : FAILURE_RETRY_MS);
     return restores;
 }
 
@@ -121,7 +124,8 @@ static void failure_cancel_stop(struct coroutine *c)
     requests->forget = requests->start_forgets;
 }
 
-/* Fails m and returns true, if failure_spares_process. A plain process must crash to set a chained timer again. */
+/* If failure_spares_process allows it, fails only m and returns true. A plain process whose chained timer has failed
+ * must crash instead, so that its start sets the timer again. */
 static bool failure_fail_message(struct coroutine *c, struct message *m, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
@@ -130,7 +134,7 @@ static bool failure_fail_message(struct coroutine *c, struct message *m, int rc)
         return false;
     failure_cancel_stop(c);
     c->self.requests.checkpoint = c->self.requests.start_checkpoints;
-    if (m->kind == MESSAGE_CONFLICT) /* the state that has lost is not merged */
+    if (m->kind == MESSAGE_CONFLICT) /* the state that has lost the conflict is not merged */
         process_discard(c->worker, c->self.actor->class, m, DISCARD_CONFLICT, MESH_OK);
     else if (m->kind == MESSAGE_CALL && refusal.len > 0)
         ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, mesh_buf_term(&refusal));
@@ -159,7 +163,7 @@ enum fate failure_handle(struct coroutine *c, struct message *m, int rc)
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
     bool restores = false;
-    if (rc != MESH_EREPLIED) { /* that error only says that a caller has given up */
+    if (rc != MESH_EREPLIED) { /* MESH_EREPLIED only says that a caller has given up */
         if (!a->class->durable && failure_fail_message(c, m, rc))
             restores = failure_resumes_timers(c, m, NULL);
         else if (!a->class->durable && ending_excuses(c, rc))

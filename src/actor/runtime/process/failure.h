@@ -23,7 +23,7 @@ struct message;
 bool failure_is_isolated(struct actor *a);
 
 /* Whether the process survives the error of m's handler, whatever that error is. m is NULL if the step's save has
- * failed. Never after mesh_crash. */
+ * failed. The result is always false after mesh_crash. */
 bool failure_is_contained(const struct coroutine *c, const struct message *m);
 
 /* Logs and traces a contained failure, and adds it to the crash groups. The caller counts it. */

@@ -187,7 +187,7 @@ static int guard_end_handler(const struct guard_run *run, const mesh_process *se
     const struct process_requests *requests = &self->requests;
     if ((guard_end(run, rc) != MESH_OK && rc != MESH_EREPLIED) || requests_fail_handler(requests) || requests->forget)
         return rc;
-    const bool has_changed = c->step != NULL && !c->step->has_refused && /* that undoes any change */
+    const bool has_changed = c->step != NULL && !c->step->has_refused && /* undoing the refusal discards any change */
                              (requests->notes & (NOTED_REFUSAL | NOTED_TIMER | NOTED_CAST | NOTED_CAUSE)) != 0 &&
                              coroutine_step_ops(c)->has_changed(c->step, &run->before);
     diagnosis_check_ignored(c, has_changed);

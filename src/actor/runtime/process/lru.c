@@ -160,7 +160,7 @@ bool lru_remove(struct lru *lru, struct actor *a)
     return evicting;
 }
 
-/* A process whose state would be lost counts as busy. */
+/* Whether a process may be evicted now. One whose state would be lost counts as busy. */
 static bool lru_is_idle(struct actor *a)
 {
     return atomic_load_explicit(&a->inbox, memory_order_seq_cst) == INBOX_IDLE && !actor_has_listeners(a) &&
@@ -230,7 +230,8 @@ bool lru_evict(struct runtime *rt, struct worker *w)
     return a != NULL;
 }
 
-/* A shard has no order of use, so this takes the oldest of a sample, which begins at another place each time. */
+/* A shard does not order its processes by use, so this evicts the longest idle one of a sample. Each sample begins at a
+ * different place. */
 OFF_PATH void lru_evict_from_shard(struct runtime *rt, struct worker *w, struct capability *cap, uint32_t shard)
 {
     struct signal signal = {.kind = MESSAGE_PASSIVATE};

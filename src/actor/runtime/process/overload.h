@@ -47,11 +47,12 @@ void overload_note_expired(struct worker *w, struct actor *a, const struct messa
 /* Whether a should refuse the call m instead of handling it. a must be unstarted, or have relations->overload. */
 bool overload_refuses(struct worker *w, struct actor *a, const struct message *m);
 
-/* Call it after each message of a process with relations->overload. It frees that record once it is needless. */
+/* Call it after each message of a process with relations->overload. It frees that record once it is no longer
+ * needed. */
 void overload_after_message(struct worker *w, struct actor *a);
 
-/* relations->overload also holds the batch of overtake.h, so that only a process with a backlog needs memory for it.
- * The first function allocates the record if there is none, and the second then returns NULL. */
+/* relations->overload also holds the batch of overtake.h, so that only a process with a backlog needs memory for it. If
+ * there is no record yet, the first function allocates it, whereas the second returns NULL. */
 struct overtake *overload_overtake_of(struct actor *a);
 struct overtake *overload_find_overtake(const struct actor *a);
 

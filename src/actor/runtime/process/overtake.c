@@ -2,8 +2,8 @@
  *
  * A mailbox may have a million messages, which must not be searched for each tick. So the timer that sets
  * ACTOR_HAS_TIMERS is marked as the oldest. While that one is in the inbox, all others are among the messages that have
- * come since, apart from yielding ones that an earlier search has counted. The fact changes only under the stripe
- * lock. */
+ * come since, apart from yielding ones that an earlier search has counted. ACTOR_HAS_TIMERS changes only under the
+ * stripe lock. */
 #include "actor/runtime/process/overtake.h"
 
 #include "actor/runtime/actor.h"
@@ -15,7 +15,8 @@
 
 enum {
     OVERTAKE_PATIENCE_PARTS = 32, /* in a short mailbox, a timer waits for its delay divided by this, or for 1 ms */
-    OVERTAKE_PAUSE_PARTS = 4,     /* the other messages get the time of a timer with a delay, divided by this */
+    /* After a timer with a delay, the other messages get its handler's duration divided by this. */
+    OVERTAKE_PAUSE_PARTS = 4,
 };
 
 /* Whether m is a timer that this activation has set for itself. */
@@ -140,8 +141,9 @@ static bool overtake_has_waited(struct worker *w, struct actor *a)
     return false;
 }
 
-/* Whether the next message may be passed. Signals and conflicting states are put first so that no handler precedes
- * them. And a process that must end or move would run the timer's handler in vain. */
+/* Whether timers may overtake the next message. Signals and conflicting states may not be overtaken, because they are
+ * put first so that no handler precedes them. And a process that must end or move would run the timer's handler in
+ * vain. */
 static bool overtake_may_pass(struct actor *a)
 {
     if (a->pending == NULL)
@@ -151,7 +153,8 @@ static bool overtake_may_pass(struct actor *a)
            m->kind != MESSAGE_CONFLICT && !overtake_is_own(a, m);
 }
 
-/* Whether the other messages have had their time. It starts with the first of them, however late that gets a worker. */
+/* Whether the other messages have had the time that they are owed. That time starts when the first of them is taken,
+ * however long the process has waited for a worker. */
 static bool overtake_has_paused(const struct worker *w, const struct actor *a, struct overtake *o)
 {
     if (o->pause_ns > 0 && o->taken == atomic_load_explicit(&a->taken, memory_order_relaxed))

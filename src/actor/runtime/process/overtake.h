@@ -25,12 +25,13 @@ enum { OVERTAKE_FLOOD = 64 };
 
 /* The last batch of a process. It is initially zeroed. */
 struct overtake {
-    uint32_t left;        /* its timers that are still queued, including the yielding ones that have not moved */
-    uint32_t taken;       /* actor->taken after the last of them that was handled */
-    uint32_t pause_parts; /* while one of them is being handled, the divisor of its time for pause_ns; otherwise 0 */
-    uint64_t began_ns;    /* when that one began */
-    uint64_t pause_ns;    /* the time that the other messages are owed */
-    uint64_t resume_ns;   /* when they have had it */
+    uint32_t left;  /* the batch's timers that are still queued, including the yielding ones that have not moved */
+    uint32_t taken; /* the value of actor->taken after the batch's latest timer was handled */
+    /* While one of the timers is being handled: the divisor that turns its duration into pause_ns; otherwise 0. */
+    uint32_t pause_parts;
+    uint64_t began_ns;  /* when the handler of that timer began */
+    uint64_t pause_ns;  /* the time that the other messages are owed */
+    uint64_t resume_ns; /* when the other messages will have had that time */
 };
 
 /* Like actor_push, for the message of a process's own timer. Any thread, under the stripe lock. */

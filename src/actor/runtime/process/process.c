@@ -47,7 +47,8 @@ static ON_PATH struct process_code process_code_of(struct actor *a)
                : (struct process_code){actor_version(a), actor_module_state(a), NULL};
 }
 
-/* Sets *body for a handler of a module: a frame stays one if the module takes frames. Returns false without memory. */
+/* Sets *body to the message's body in the form that the module's handlers expect. A frame stays a frame if the module
+ * takes frames, and otherwise becomes a term. Returns false without memory. */
 static ON_PATH bool process_find_body(const struct module *module, struct message *m, mesh_term *body)
 {
     if (message_has_inset(m))
@@ -374,7 +375,7 @@ static OFF_PATH enum fate process_take_unusual(struct worker *w, struct coroutin
     if (fate == ACTOR_KEPT && process_is_overloaded(a))
         overload_after_message(c->worker, a);
     worker_note_callbacks(c->worker);
-    assert(!c->self.requests.forget); /* it has ended the process, or was withdrawn */
+    assert(!c->self.requests.forget); /* a request to forget has either ended the process or been withdrawn */
     return process_end_message(c, fate);
 }
 
@@ -431,7 +432,8 @@ static ON_PATH enum fate process_take(struct worker *w, struct coroutine *c, str
 {
     if (process_is_usual(w, a) && (actor_runs_newest(a) || !process_must_switch(w, a))) {
         const struct process_code code = process_code_of(a);
-        struct process_code direct = code; /* each branch below is compiled for one way to dispatch */
+        /* A separate copy, so that each branch below is compiled for one way to dispatch. */
+        struct process_code direct = code;
         if (process_is_plain_one_way(a, m))
             return (direct.method = process_find_method(code.module, m)) != NULL
                        ? process_take_one_way(w, c, a, m, direct)

@@ -13,9 +13,9 @@
  * actor, and has lost ownership on return. */
 void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct message *first);
 
-/* Whether the MESSAGE_EXIT m tells a of the *orderly* end of a linked process: that has only moved, was passivated or
- * rolled back, or its node has stopped. :noproc counts too, since a new link may have just missed such an end. An
- * orderly end does not interrupt a's handler. Any thread. */
+/* Whether the MESSAGE_EXIT m tells a of the *orderly* end of a linked process, which means that this process has only
+ * moved, was passivated or rolled back, or that its node has stopped. :noproc counts too, since a new link may have
+ * just missed such an end. An orderly end does not interrupt a's handler. Any thread. */
 bool process_exit_is_orderly(const struct actor *a, const struct message *m);
 
 /* Returns the cause for which the MESSAGE_EXIT m ends the process a. Owner only. */

@@ -81,7 +81,7 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
         return MESH_ENOPROCESS;
     if (!shard_is_free_to_start(a->class->capability, a->shard))
         return MESH_EMOVED;
-    if (!m->by_pid && failure_is_isolated(a)) /* m was accepted before the crash, and must not be lost by it */
+    if (!m->by_pid && failure_is_isolated(a)) /* m was accepted before the crash, and must not be lost because of it */
         return MESH_OK;
     return process_backs_off(rt, w, a) ? MESH_EBACKOFF : MESH_OK;
 }
@@ -113,7 +113,8 @@ __attribute__((noinline)) int process_start(struct coroutine *c, struct actor *a
     int rc = process_may_start(rt, c->worker, a, m);
     if (rc != MESH_OK)
         return rc;
-    const uint16_t closed_before = ACTOR_CLOSED | (uint16_t)PHASE_RESTARTING; /* closed by the last activation's move */
+    /* The flags of a mailbox that the previous activation's move has closed. */
+    const uint16_t closed_before = ACTOR_CLOSED | (uint16_t)PHASE_RESTARTING;
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_PHASE)) == closed_before)
         route_reopen(rt, a);
     c->refused = MESH_EINIT;
@@ -220,7 +221,7 @@ struct process_refusal {
     int error;
     enum discard_cause cause;
     bool moves, has_caught_up;
-    uint64_t typed_pid; /* of the process if it is typed, or else 0 */
+    uint64_t typed_pid; /* the process's number if it is typed; otherwise 0 */
 };
 
 /* Refuses m, with two exceptions: a moved process's request is forwarded, and a state to merge is queued again. */
@@ -249,7 +250,7 @@ static OFF_PATH void process_refuse_or_pass_on(struct worker *w, struct message 
             return;
         how.cause = discard_cause_of(how.error);
     }
-    if (how.has_caught_up && m->kind == MESSAGE_INFO) /* as if it had come a moment later */
+    if (how.has_caught_up && m->kind == MESSAGE_INFO) /* treat the info as if it had arrived after the end */
         how.cause = DISCARD_NO_PROCESS;
     process_refuse_for(how.cause, w, how.class, m, how.error, how.reason);
 }
@@ -337,7 +338,8 @@ static OFF_PATH enum fate process_remove_and_refuse(struct coroutine *c, const s
     const enum fate fate = route_remove(rt, c->worker, a) ? ACTOR_GONE : ACTOR_KEPT;
     if (e->failed != NULL)
         process_refuse_or_pass_on(c->worker, e->failed, how);
-    how.moves = how.moves || (error == MESH_ECRASHED && is_overdue); /* a drain has interrupted it: forward the rest */
+    /* A drain has interrupted the process, so forward its other messages. */
+    how.moves = how.moves || (error == MESH_ECRASHED && is_overdue);
     for (struct message *m; (m = refused) != NULL;) {
         refused = (struct message *)m->item.next;
         how.error = process_error_behind(m, error);
@@ -370,7 +372,7 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
         ending_account_state(c, e->cause);
     }
     if (rule->state != ENDING_DROPS && rule->error != MESH_ECRASHED && e->cause != ENDING_TYPED_CRASH)
-        deferred_reply_give_back(rt, c->worker, a, true); /* before terminate can drop them */
+        deferred_reply_give_back(rt, c->worker, a, true); /* do this before terminate can drop the calls */
     const bool is_saved = kind->flush == NULL || kind->flush(c, a);
     if (rule->state == ENDING_SAVES && kind->save != NULL)
         (void)kind->save(c, a, true);
@@ -385,7 +387,8 @@ __attribute__((noinline)) enum fate process_end(struct coroutine *c, const struc
         instance_end(rt, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     const enum discard_cause cause = ending_mailbox_cause(c, e->cause, error);
-    const bool is_back = e->cause == ENDING_SHUTDOWN && !ending_has_begun(rt, a); /* its capability was added again */
+    /* The process's capability was added again meanwhile. */
+    const bool is_back = e->cause == ENDING_SHUTDOWN && !ending_has_begun(rt, a);
     const bool refuses_queue = error != MESH_OK && !e->keeps_queue && !is_back;
     process_take_relations(rt, w, a, refuses_queue);
     struct message *refused = refuses_queue ? process_take_mailbox(a) : NULL;
@@ -497,7 +500,7 @@ void process_report_crash(struct coroutine *c, const struct process_ending *e)
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
         return;
     }
-    /* The node retries a failed merge, so that backs off only briefly. */
+    /* The node retries a failed merge, so the process backs off only briefly after one. */
     if (e->failed != NULL && e->failed->kind == MESSAGE_CONFLICT)
         backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, now_ns);
     else if (ending_rules[e->cause].error != MESH_OK || (e->cause == ENDING_TYPED_CRASH && !process_has_messages(a)))
@@ -580,8 +583,9 @@ struct process_ending process_note_failed_start(struct coroutine *c, struct mess
         tracing_fail(c, rc, (mesh_term){0});
     }
     if (rc == MESH_EINIT && (c->self.requests.notes & NOTED_FAILURE) != 0 && ending_excuses(c, c->refused))
-        e.reason = process_atom_term("shutdown", space); /* it crashes no process that init or restore has linked to */
-    else if (e.cause == ENDING_FAILED_START)             /* the cause may pass, or lie in m's init_arg */
+        /* This reason crashes no process that init or restore has linked to. */
+        e.reason = process_atom_term("shutdown", space);
+    else if (e.cause == ENDING_FAILED_START) /* the cause may be temporary, or lie in m's init_arg */
         e.keeps_queue = failure_is_isolated(a) && !process_backs_off(c->self.runtime, c->worker, a);
     return e;
 }

@@ -33,7 +33,7 @@ struct process_ending {
     mesh_term reason;   /* the exit reason, which terminate, monitors and links get */
     bool started;       /* init or restore has succeeded, so terminate must run */
     bool keeps_queue;   /* for ENDING_FAILED_START: the queued messages wait for the next activation */
-    bool has_caught_up; /* for ENDING_MOVE: any info in the mailbox has come after the end began */
+    bool has_caught_up; /* for ENDING_MOVE: any info in the mailbox has arrived after the process began to end */
     int refusal;        /* for ENDING_REFUSED_START: the error with which the queued messages fail */
     /* Called after monitors and links are notified, and before the actor leaves the id table. May be NULL. */
     void (*before_removal)(const struct process_ending *e);

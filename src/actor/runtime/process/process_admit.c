@@ -87,9 +87,9 @@ static OFF_PATH enum fate process_shed(struct worker *w, struct actor *a, struct
     return process_keep_or_remove(rt, w, a);
 }
 
-/* Refuses or delays a request that would start the process while there is no memory for it, or no capacity to load
- * it. For the latter a cast is never refused, since its sender could not be told. Returns false if the process may
- * start now. */
+/* Refuses or delays a request that would start the process while there is no memory for it, or no capacity to load it.
+ * A cast is never refused for lack of that capacity, since its sender could not be told. Returns false if the process
+ * may start now. */
 static OFF_PATH bool process_delay_start(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                                          enum fate *fate)
 {

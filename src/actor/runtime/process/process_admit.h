@@ -20,9 +20,10 @@ enum {
 
 /* Whether a call has expired. Posts never do, since a resent copy would wait behind the same slow handlers.
  *
- * The worker's clock lags by less than twice TIMING_EXACT_NS, unless the whole program was paused. A coroutine shares
- * that pause, and cannot tell it from one just after this test. So only a near deadline needs a reading for its call.
- * Any other caller may act for another program, which has given up long ago. */
+ * The worker's clock lags by less than twice TIMING_EXACT_NS, unless the whole program was paused. A calling coroutine
+ * was then paused too, and cannot tell that pause from one just after this test. So for its calls, the clock is read
+ * only if the deadline is near. For any other caller it is always read, since that caller may act for another program,
+ * which has given up long ago. */
 static ON_PATH bool process_call_has_expired(struct worker *w, const struct message *call)
 {
     const uint64_t lag_ns = call->waiter == WAITER_COROUTINE ? UINT64_C(2) * TIMING_EXACT_NS : UINT64_MAX / 2;
@@ -42,7 +43,7 @@ bool process_needs_lease(struct actor *a, const struct message *m);
 /* Whether a reloadable process must switch to other code before its next message. */
 bool process_must_switch(struct worker *w, const struct actor *a);
 
-/* Whether the message of a timer is plainly neither cancelled nor replaced. */
+/* Whether a quick test shows that the timer whose message is m was neither cancelled nor replaced. */
 bool process_surely_admits_timer(const struct actor *a, const struct message *m);
 
 /* Copies the caller's init_arg into a call that bypassed the mailbox, in case the call has to restart the process. */
@@ -51,7 +52,7 @@ int process_copy_init_arg(const struct worker *w, struct message *m);
 /* Skips a call whose caller has already timed out. */
 enum fate process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 
-/* Refuses a frame whose term has found no memory. */
+/* Refuses a message whose frame could not be converted to a term for lack of memory. */
 enum fate process_reject_for_memory(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 
 #endif

@@ -67,7 +67,8 @@ static int process_replace_in_place(struct coroutine *c, mesh_term snapshot, enu
     struct actor *a = c->self.actor;
     callback_terminate(c, why == REPLACE_MERGE ? IN_TERMINATE : IN_REPLACED_TERMINATE, reason);
     c->self.is_terminated = true;
-    if (why == REPLACE_UNDO && state_pins_has(rt, actor_state(a))) /* a task of the undone step may still use it */
+    /* A task of the undone step may still use the state. */
+    if (why == REPLACE_UNDO && state_pins_has(rt, actor_state(a)))
         return MESH_ESTUCK;
     if (a->class->reloadable)
         instance_drop_state(rt, a);
@@ -83,7 +84,8 @@ int process_replace_state(struct coroutine *c, mesh_term snapshot, enum replacem
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = process_atom_term(why == REPLACE_MERGE ? "shutdown" : "reload", space);
     assert(c->self.callback == IN_RUNTIME && (v != NULL) == (why == REPLACE_RELOAD));
-    /* A timer may have served only a deferred reply, or the state that has lost a merge. */
+    /* The new state is expected to set the old timers again, with two exceptions: a timer may have served only a
+     * deferred reply, or a state that has lost a merge. */
     const bool expects_renewal = why != REPLACE_MERGE && !actor_has_deferred(a);
     if (why != REPLACE_RELOAD) /* after a reload, the old state may stay */
         deferred_reply_give_back(c->self.runtime, c->worker, a, false);

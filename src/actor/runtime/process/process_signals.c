@@ -91,7 +91,7 @@ static enum fate process_passivate(struct runtime *rt, struct worker *w, struct 
 {
     struct wait_group *d = m->done_context;
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->last_use;
-    /* Ties restart a process without a message, and the scan for timeouts cannot read when they did. */
+    /* Ties can restart a process without a message, and the scan for idle timeouts cannot read when that happened. */
     used = used || (m->idle_tick != 0 && ties_have_begun_since(a, (uint32_t)m->idle_tick));
     message_unref(rt, w, m);
     const bool has_timed_out = d == NULL && !actor_has_flag(a, ACTOR_EVICTING);
@@ -121,7 +121,8 @@ static bool process_postpones_release(struct runtime *rt, struct worker *w, stru
            route_to_pid(rt, w, actor_number(a), m) == MESH_OK;
 }
 
-/* Whether m is a message to the pid that a move would drop or reorder. A timer is saved or ends, and a call is told. */
+/* Whether m is a message to the pid that a move would drop or reorder. Timers do not count, since they are saved or
+ * end, and neither do calls, whose callers get an error. */
 static bool process_needs_pid(const struct message *m)
 {
     return message_has_trait(m, IS_ORDINARY) && m->kind != MESSAGE_CALL && m->by_pid && !message_is_timer(m);
@@ -138,8 +139,9 @@ static struct message **process_find_for_pid(struct actor *a)
 
 enum catch_up { CATCH_UP_DONE, CATCH_UP_CONTINUES, CATCH_UP_FAILED };
 
-/* Lets the next message that needs the pid pass the move request m, but only for a time: requests wait meanwhile. Its
- * handler may call into the shard, so that must not wait for this process. */
+/* Lets the next message that needs the pid overtake the move request m. This is allowed only for a limited time,
+ * because requests wait meanwhile. The message's handler may call into the shard, so the shard's move must not wait for
+ * this process. */
 static enum catch_up process_catch_up(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;

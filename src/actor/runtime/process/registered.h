@@ -28,7 +28,7 @@ struct registered_watcher {
 };
 
 /* A copy of an entry of the table, written under the lock. The stores release and the loads acquire, so a reader that
- * sees any part of a change also sees another `version` afterwards. */
+ * sees any part of a change also sees a different `version` afterwards. */
 struct registered_recent {
     _Atomic uint64_t version;                        /* odd during a change */
     _Atomic uint64_t number;                         /* 0: the copy is empty */
@@ -36,7 +36,7 @@ struct registered_recent {
 };
 
 struct registered {
-    struct registered_recent recent[REGISTERED_RECENT]; /* by a hash of the name */
+    struct registered_recent recent[REGISTERED_RECENT]; /* indexed by a hash of the name */
     struct registered_watcher watcher;                  /* set before any process joins a group or topic */
     pthread_mutex_t lock;                               /* guards the fields below; taken before a stripe lock */
     struct hash_table table;

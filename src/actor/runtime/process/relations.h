@@ -10,7 +10,6 @@
 
 #include <mesh/term.h>
 
-
 struct actor;
 struct block;
 struct deferred_notes;
@@ -39,9 +38,9 @@ struct relation_list {
 
 /* The timers that reload.h and ties.h track, which few processes have. Each list is owned, or NULL. */
 struct relations_timers {
-    struct reload_timers *replacing; /* those that have replaced earlier ones */
-    struct reload_timers *held;      /* those whose handles the state may hold */
-    struct ties *ties;               /* those of a typed process, with its subscriptions, groups and names */
+    struct reload_timers *replacing; /* the timers that have replaced earlier ones */
+    struct reload_timers *held;      /* the timers whose handles the state may hold */
+    struct ties *ties;               /* the timers of a typed process, with its subscriptions, groups and names */
 };
 
 struct relations {
@@ -53,8 +52,8 @@ struct relations {
         struct audience *audience; /* the live clients, if actor_has_clients: actor/live/audience.h */
     };
     struct message *deferred_replies; /* the list of calls whose replies are deferred: deferred_reply.h */
-    struct deferred_notes *notes;     /* about those replies; owned, or NULL before the first */
-    bool is_attentive;                /* its waiting calls are checked before each message: attention.h */
+    struct deferred_notes *notes;     /* the bookkeeping for those replies; owned, or NULL before the first */
+    bool is_attentive;                /* the process's waiting calls are checked before each message (attention.h) */
     bool replies_overlap;             /* a reply was deferred since a move or reload began to wait */
     uint8_t awake_start;              /* for an `.awake` process: an enum awake_beacon_start (awake_beacon.c) */
     bool is_large;                    /* a snapshot above half of max_state has already been logged */
@@ -63,12 +62,13 @@ struct relations {
         struct merge_baseline *baseline; /* if not durable: the state's hash in a partition; owned, or NULL */
         uint64_t since_ms;               /* if durable: the Unix time at which the process started */
     };
-    struct gate *gate;                  /* where a durable process's output waits for its save, or NULL */
-    mesh_term *unknown_fields;          /* a map of the restored fields that the module does not know, or NULL */
-    struct owned_transfers *transfers;  /* its HTTP requests in progress (fetch_hooks.h), or NULL */
-    struct overload_process *overload;  /* the state of a process that is behind (overload.h); owned, or NULL */
-    struct relations_timers *timers;    /* owned, or NULL */
-    struct losses_timers *own_timers[]; /* its timers, for hazards/losses.h; one owned entry, if class->is_checked */
+    struct gate *gate;                 /* where a durable process's output waits for its save, or NULL */
+    mesh_term *unknown_fields;         /* a map of the restored fields that the module does not know, or NULL */
+    struct owned_transfers *transfers; /* the process's HTTP requests in progress (fetch_hooks.h), or NULL */
+    struct overload_process *overload; /* the state of a process that is behind (overload.h); owned, or NULL */
+    struct relations_timers *timers;   /* owned, or NULL */
+    /* The process's timers, for hazards/losses.h. It has one owned entry, and only if class->is_checked. */
+    struct losses_timers *own_timers[];
 };
 
 /* Return the actor's relations or its lists of timers, and allocate them on first use. */

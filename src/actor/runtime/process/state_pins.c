@@ -19,7 +19,7 @@ enum { STATE_PINS_STRIPES = 64 };
 struct state_pin {
     struct hash_node hashed; /* must be first */
     void *state;
-    struct capability *capability; /* of the state's process */
+    struct capability *capability; /* the capability of the state's process */
     uint64_t refs;
     uint64_t retired; /* how many of `refs` belong to older pins, of earlier states at this address */
 
@@ -67,7 +67,7 @@ static struct state_pin *state_pins_find(const struct state_pins_stripe *stripe,
     return (struct state_pin *)hash_table_find(&stripe->table, hash_table_hash_address(state));
 }
 
-/* Frees a state of instance_create_state. */
+/* Frees a state that instance_create_state has allocated. */
 static void state_pins_free_memory(void *state)
 {
     free((void *)((uintptr_t)state & ~ACTOR_NO_STATE));

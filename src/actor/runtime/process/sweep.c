@@ -165,7 +165,7 @@ static uint64_t sweep_jobs(struct worker *w)
 
 struct sweep_candidate {
     uint64_t number;
-    uint32_t last_use, limit; /* its timeout has passed if it is idle since before the tick `limit` */
+    uint32_t last_use, limit; /* the process has timed out if it has been idle since before the tick `limit` */
 };
 
 /* Collects up to SWEEP_CHUNK processes of a shard, from index *place on, whose idle timeout has passed. */

@@ -16,9 +16,10 @@ struct worker;
 /* A job that runs in steps, each of which covers some tens of processes. */
 struct sweep_job {
     struct sweep_job *next;
-    bool urgent;        /* runs before other jobs, because calls wait for it */
-    bool here;          /* if true, its steps queue work on worker 0; otherwise they start processes on all workers */
-    bool runs_handlers; /* it runs handlers, so while the queues are full, each step waits for the last one's work */
+    bool urgent; /* runs before other jobs, because calls wait for it */
+    bool here;   /* if true, its steps queue work on worker 0; otherwise they start processes on all workers */
+    /* The job runs handlers, so while the queues are full, each step waits for the previous step's work. */
+    bool runs_handlers;
     /* Runs one step. The last step frees the job and returns true. w is worker 0, on its thread's own stack, or NULL if
      * sweep_start runs the step. */
     bool (*step)(struct runtime *rt, struct worker *w, struct sweep_job *job);

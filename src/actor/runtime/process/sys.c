@@ -89,7 +89,7 @@ static int sys_build_state(struct mesh_process *self, enum sys_query query, mesh
                       relations != NULL && relations->gate != NULL ? relations->since_ms : 0);
 }
 
-/* GenServer.stop exits unless it gets :ok. */
+/* Handles {terminate, Reason}. The caller of GenServer.stop exits unless it gets :ok. */
 static int sys_terminate(struct mesh_process *self, mesh_term reason, mesh_buf *reply)
 {
     const char *remedy = ending_check_stop(self);

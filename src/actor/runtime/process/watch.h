@@ -28,9 +28,10 @@ __attribute__((unused)) static OFF_PATH uint64_t process_changed_ns(struct runti
 
 /* The start of a handler. */
 struct process_watch {
-    struct class_stats *stats; /* those of its worker, to which even an overrunning handler returns */
-    uint64_t began_ns;         /* for an untimed handler, the last clock reading before it */
-    uint32_t weight;           /* the result of timing_begin, or 0 for an untimed handler */
+    /* The statistics of the handler's worker, to which even an overrunning handler returns. */
+    struct class_stats *stats;
+    uint64_t began_ns; /* for an untimed handler, the last clock reading before it */
+    uint32_t weight;   /* the result of timing_begin, or 0 for an untimed handler */
 };
 
 /* Call it before user code runs, because a slow handler may lose the worker that owns the statistics. */

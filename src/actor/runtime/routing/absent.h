@@ -32,7 +32,7 @@ struct absent_names {
 /* Returns a new absent class with one reference. Thread-safe; the caller must hold no lock. */
 struct class *absent_class(struct runtime *rt, const struct absent_names *names);
 
-void absent_count(const struct worker *w, const struct class *class, int change); /* class_count for an absent class */
+void absent_count(const struct worker *w, const struct class *class, int change); /* class_count, for an absent class */
 
 /* Takes (1) or drops (-1) a reference to a class, which may be NULL. Does nothing unless the class is absent. w: the
  * running worker, after worker_enter, or NULL. Thread-safe. */

@@ -82,7 +82,7 @@ void epochs_raise_token(struct runtime *rt, const struct actor *a, uint64_t toke
 {
     assert(token < EPOCH_LIMIT);
     struct local_shard *local = actor_shard(a);
-    epochs_observe(rt, token); /* so that the epoch of the shard's next hold exceeds the token */
+    epochs_observe(rt, token); /* this makes the epoch of the shard's next hold exceed the token */
     spin_lock(&local->lock);
     local->token = max_u64(local->token, token);
     spin_unlock(&local->lock);

@@ -84,8 +84,8 @@ static ON_PATH uint64_t hint_tag(uint64_t hash)
     return (hash >> (HINT_POINTER_BITS - HINT_SET_BITS) | 1) << HINT_POINTER_BITS;
 }
 
-/* Returns the address in the one of two ways that has the tag, or else a number above all addresses. It needs no
- * branch: XOR clears a matching tag, so the matching way gives the smaller result. */
+/* Returns the address from whichever of two ways has the tag, or else a number above all addresses. It needs no branch:
+ * XOR clears a matching tag, so the matching way gives the smaller result. */
 static ON_PATH uint64_t hint_of_pair(const uint64_t *ways, uint64_t tag)
 {
     return min_u64(__atomic_load_n(&ways[0], __ATOMIC_ACQUIRE) ^ tag,

@@ -23,7 +23,7 @@
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 
-enum { ROUTE_CROWD_TICKS = 2 }; /* outlasts the time between two calls of route_note_crowd */
+enum { ROUTE_CROWD_TICKS = 2 }; /* longer than the time between two calls of route_note_crowd */
 
 OFF_PATH void route_put_back(struct runtime *rt, struct worker *w, struct actor *a)
 {
@@ -120,7 +120,8 @@ static OFF_PATH int route_admit_to_last_quarter(struct runtime *rt, const struct
     return rt->clients.may_queue(a, m) ? backlog_admit(rt, a, m) : limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
 }
 
-/* Admits a call or a post to one of `places` that a long mailbox keeps for them. MESH_EBUSY, which is not counted. */
+/* Admits a call or a post to one of the `places` that a long mailbox reserves for them. Otherwise returns MESH_EBUSY,
+ * without counting the refusal. */
 static OFF_PATH int route_admit_late(struct runtime *rt, struct actor *a, struct message *m, uint32_t places)
 {
     if (actor_late_calls(a) >= min_u64(places, UINT16_MAX / ACTOR_LATE_CALL) || backlog_admit(rt, a, m) != MESH_OK)
@@ -138,7 +139,7 @@ static OFF_PATH int route_admit_post(struct runtime *rt, struct actor *a, struct
     return queued < max / 4 ? backlog_admit(rt, a, m) : route_admit_late(rt, a, m, max / 16 + 1);
 }
 
-/* An actor has no space for a time, so its class has it. */
+/* An actor has no space for this expiry time, so it is kept in the class. */
 void route_note_crowd(struct class *class)
 {
     const uint32_t until = tick_now() + ROUTE_CROWD_TICKS;
@@ -155,7 +156,8 @@ static bool route_admits_call_to_crowd(struct runtime *rt, struct actor *a, stru
 }
 
 /* A full mailbox admits what a refusal would lose: an accepted message, or a peer's conflicting state. A gateway's
- * endpoint takes no more, since its clients are told of a gap. A crowded one also admits a few calls. */
+ * endpoint admits no accepted message when full, since its clients are told of the gap. A crowded mailbox also admits a
+ * few calls. */
 static OFF_PATH int route_admit_to_full(struct runtime *rt, struct actor *a, struct message *m, uint32_t queued)
 {
     if (message_is_accepted(m) && !(a->class->capability->supervised && rt->clients.is_endpoint(a->class)))
@@ -310,7 +312,7 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
 {
     struct id_table_stripe *stripe;
     struct worker *home = w == NULL ? r->message->home : NULL; /* set for a plain thread's asynchronous call */
-    const bool is_cast = r->message->kind == MESSAGE_CAST;     /* only its casts use hints */
+    const bool is_cast = r->message->kind == MESSAGE_CAST; /* among a plain thread's messages, only casts use hints */
     const bool is_awaited = message_has_trait(r->message, HAS_TICKET);
     bool queue = false;
     struct actor *a = route_lock_id(rt, r, &stripe);

@@ -19,9 +19,9 @@ struct worker;
 
 /* Says what was full when a cast was refused, so that its sender can wait for room (offer.h). */
 struct route_obstacle {
-    bool will_wait;    /* in: this is not the last attempt, so a refusal is not counted */
+    bool will_wait;    /* input: this is not the sender's last attempt, so a refusal is not counted */
     bool has_started;  /* the cast was sent, and has started a process, which the sender should not outrun */
-    bool may_pass;     /* a limit has refused the cast, and may have room later */
+    bool may_pass;     /* a limit has refused the cast, and may allow it later */
     bool needs_credit; /* the mailbox of a process on another node is full */
     uint64_t pid;      /* the number of the process whose mailbox is full, or 0 */
     uint8_t code;      /* message.code of the refused cast */
@@ -58,7 +58,7 @@ struct route {
     uint64_t hash, hint;       /* the id's hashes for the id table (0 until needed) and for the worker's hints */
     struct actor *known;       /* the actor that the worker's hint names, which may be stale; or NULL */
     struct local_shard *local; /* the shard, as cached by route_shard, or NULL; it is not locked */
-    uint32_t shard, phash;     /* its number, and the id's phash2; valid if `local` is set */
+    uint32_t shard, phash;     /* the shard's number, and the id's phash2; valid if `local` is set */
 
     const struct call_server *server; /* if not NULL, the destination is this server, and class is NULL */
     uint64_t remote_call;             /* identifies a call to a remote server (set by remote_hooks.call), or 0 */
@@ -101,8 +101,9 @@ uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes 
  * call or cast to a quarantined id is consumed instead, and the call is answered with MESH_EBACKOFF. */
 int route_activate(struct runtime *rt, struct worker *w, struct route *r);
 
-/* Whether m starts its process although the node is short of memory: the id is in memory already, as a snapshot or on
- * its way from another node; or m frees memory; or a refusal would end a supervision tree. Thread-safe. */
+/* Whether m starts its process even if the node is short of memory. It does if the id's state is in memory already, as
+ * a snapshot or on its way from another node, if m frees memory, or if a refusal would end a supervision tree.
+ * Thread-safe. */
 bool route_must_start(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
 
 /* Removes an ending actor from all tables and frees it. If messages are queued, returns false instead: the actor gets a
@@ -119,7 +120,7 @@ void route_discard(struct runtime *rt, struct worker *w, struct actor *a);
 bool route_has_ordered_requests(const struct actor *a);
 
 /* Notes that senders on other nodes keep a mailbox of this class full. For about a quarter of a second, its full
- * mailboxes then admit some calls, so that those senders do not starve them. Thread-safe. */
+ * mailboxes then admit some calls, so that those senders do not starve callers. Thread-safe. */
 void route_note_crowd(struct class *class);
 
 /* ---- For the other route_*.c files ---- */

@@ -37,7 +37,7 @@ enum process_activity {
 struct process_info {
     const struct class *class;
     uint32_t messages; /* the number of messages in the mailbox */
-    uint32_t taken;    /* counts the messages that have left it, and may wrap */
+    uint32_t taken;    /* counts the messages that have left the mailbox, and may wrap */
     uint32_t waiting;  /* a copy of actor->waiting; on the worker that it names, valid until another handler runs */
     uint16_t id_len;
     enum process_activity activity;

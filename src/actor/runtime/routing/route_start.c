@@ -25,7 +25,8 @@
 #include "base/util/hot_path.h"
 #include "base/util/log/limits.h"
 
-enum { ROUTE_ACCEPTED_EXCESS = 16384 }; /* well within the slots that lru.c has beyond max_processes */
+/* How far accepted casts may exceed the limits; well within the slots that lru.c has beyond max_processes. */
+enum { ROUTE_ACCEPTED_EXCESS = 16384 };
 
 /* ---- The memory of an actor ---- */
 
@@ -214,7 +215,8 @@ static int route_enter(struct runtime *rt, struct worker *w, struct id_table_str
     }
     perturb();
     route_count_started(rt, w);
-    atomic_store_explicit(&slot->actor, a, memory_order_release); /* last, so that route_lock_slot sees `stripe` */
+    /* Stored last, so that route_lock_slot sees `stripe`. */
+    atomic_store_explicit(&slot->actor, a, memory_order_release);
     if (rt->options.max_processes != 0)
         lru_add(&rt->lru, a, w != NULL ? w->now_ns : clock_now_ns());
     if (r->direct) {
