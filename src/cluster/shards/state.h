@@ -334,6 +334,7 @@ bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard
                         uint64_t clock);
 /* Releases a shard that is not held, in order to discard its snapshots (CLUSTER_RELEASE with `wipes`). */
 void grants_wipe(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
+/* Releases held shards that no node has claimed, and notifies all peers. */
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
 
 /* backing.c: under the policy `majority`, a holder needs the promises of a majority */
