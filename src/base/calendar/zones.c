@@ -27,7 +27,7 @@ enum { ZONES_WAIT_MS = 1000 };
 struct zones_entry {
     uint64_t read_ms;
     size_t len;
-    char path[]; /* the file's contents follow the path's NUL */
+    char path[]; /* the file's path; its contents follow the terminating NUL */
 };
 
 static struct spin zones_lock; /* leaf lock for zones_cache and zones_links */
@@ -98,7 +98,8 @@ mesh_bytes zone_links_find(mesh_bytes text, mesh_bytes name)
 
 /* ---- The cache ---- */
 
-/* Copies a cached file to `file`, and returns its length. Returns -1 if the slot has another file, or is too old. */
+/* Copies a cached file to `file`, and returns its length. Returns -1 if the slot has another file, or if the copy is
+ * too old. */
 static ssize_t zones_recall(struct zones_entry *const *slot, const char *path, uint64_t max_age_ms,
                             char file[ZONES_FILE_MAX])
 {
@@ -141,7 +142,8 @@ static bool zones_is_absent(int error)
     return error == ENOENT || error == ENOTDIR || error == EISDIR;
 }
 
-/* Copies the Link lines of tzdata.zi to `links`, from the cache if possible. A missing or forbidden file has none. */
+/* Copies the Link lines of tzdata.zi to `links`, from the cache if possible. A missing or forbidden file counts as
+ * having no links. */
 static ssize_t zones_read_links(const char *directory, char links[ZONES_FILE_MAX])
 {
     char path[ZONES_PATH_SIZE];

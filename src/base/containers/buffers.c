@@ -20,9 +20,10 @@
 enum {
     BUFFERS_CACHED_CLASSES = 40,
     BUFFERS_CLASSES = 77,
-    BUFFERS_CACHE_COUNT = 31,              /* the most buffers of one class in a cache */
-    BUFFERS_CACHE_CLASS_BYTES = 128 << 10, /* and their most bytes. A cache thus holds under 2.5 MiB */
-    BUFFERS_DEPOT_COUNT = 510,             /* the most buffers of one class in the depot */
+    BUFFERS_CACHE_COUNT = 31, /* the most buffers of one class in a cache */
+    /* The most bytes of one class in a cache, which keeps a whole cache under 2.5 MiB. */
+    BUFFERS_CACHE_CLASS_BYTES = 128 << 10,
+    BUFFERS_DEPOT_COUNT = 510, /* the most buffers of one class in the depot */
 };
 
 struct buffers_cached {
@@ -31,26 +32,30 @@ struct buffers_cached {
 };
 
 struct buffers_shared {
-    _Alignas(64) atomic_bool is_locked; /* guards the rest. The acquire of a lock pairs with the release of an unlock */
+    /* Protects the other fields. Locking has acquire order, and pairs with the release order of unlocking. */
+    _Alignas(64) atomic_bool is_locked;
     uint32_t count;
-    uint32_t least; /* the lowest count since buffers_expire: so many were not needed */
+    uint32_t least; /* the lowest `count` since the last buffers_expire, which is the number of unneeded buffers */
     void *buffers[BUFFERS_DEPOT_COUNT];
 };
 
 static struct {
-    _Atomic uint32_t caches; /* the number of threads that have one; it publishes no other data */
-    _Atomic size_t bytes;    /* relaxed; concurrent puts may exceed the bound by one batch each */
+    _Atomic uint32_t caches; /* the number of threads that have a cache; it publishes no other data */
+    /* The total size of the depot's buffers. It is relaxed, so concurrent puts may exceed the bound by one batch
+     * each. */
+    _Atomic size_t bytes;
     struct buffers_shared classes[BUFFERS_CLASSES];
 } buffers_depot;
 
 /* The calling thread's cache, with an entry for each cached class, or NULL. A coroutine can change threads, so the
- * functions that read this are never inlined. The model saves a call; glibc has room for it even after dlopen. */
+ * functions that read this are never inlined. The initial-exec TLS model saves a call on each access; glibc has room
+ * for such a variable even after dlopen. */
 #if defined(__GLIBC__)
 __attribute__((tls_model("initial-exec")))
 #endif
 static _Thread_local struct buffers_cached *buffers_cache;
 
-/* Returns the logarithm of the distance between the classes around a size. */
+/* Returns the base-2 logarithm of the step between the size classes around `size`. */
 static ON_PATH unsigned buffers_shift_of(size_t size)
 {
     return 61 - (unsigned)__builtin_clzll((size - 1) | 64);
@@ -70,7 +75,7 @@ static size_t buffers_size_of(size_t size_class)
 ON_PATH size_t buffers_capacity(size_t size)
 {
 #if defined(CONTEXT_ASAN)
-    return size; /* no buffer is kept, and spare bytes would hide an overrun */
+    return size; /* with ASan no buffer is reused, and spare bytes would hide an overrun */
 #else
     const unsigned shift = buffers_shift_of(size);
     return size <= BUFFERS_MAX_BYTES ? (((size - 1) >> shift) + 1) << shift : size;
@@ -139,7 +144,7 @@ static void buffers_deposit(size_t size_class, void **buffers, uint32_t count)
         buffers_free_all(buffers, count);
 }
 
-/* Frees the unneeded buffers of the depot, or all. A locked class waits for the next time. */
+/* Frees the depot's unneeded buffers or, with `all`, every one. A locked size class is left for the next call. */
 static void buffers_free_depot(bool all)
 {
     for (size_t size_class = 0; size_class < BUFFERS_CLASSES; size_class++) {
@@ -197,7 +202,7 @@ OFF_PATH void *buffers_get(size_t size)
     return __builtin_expect(cached->count > 0, 1) ? cached->buffers[--cached->count] : buffers_get_slow(size);
 }
 
-/* Puts a buffer that no cache has room for. A full cache gives its older half to the depot. */
+/* Frees a buffer that does not fit into the thread's cache. A full cache gives its older half to the depot. */
 static OFF_PATH void buffers_put_slow(void *buffer, size_t size)
 {
     const size_t size_class = buffers_class_of(size);
@@ -232,7 +237,7 @@ void *buffers_resize(void *buffer, size_t size, size_t new_size, size_t kept)
     assert(kept <= buffers_capacity(size) && kept <= new_size);
     if (buffers_capacity(size) == buffers_capacity(new_size))
         return buffer;
-    if (new_size > BUFFERS_MAX_BYTES) /* realloc moves so large a buffer without a copy */
+    if (new_size > BUFFERS_MAX_BYTES) /* realloc moves a buffer of this size without copying it */
         return new_size <= PTRDIFF_MAX ? realloc(buffer, new_size) : NULL;
     void *moved = buffers_get(new_size);
     if (moved != NULL) {
@@ -266,7 +271,8 @@ OFF_PATH void buffers_trim_cache(void)
     }
 }
 
-/* The last cache empties the depot. A deposit at that very moment stays there until it is used, or a node trims. */
+/* Closing the last cache also empties the depot. A buffer that is deposited at that very moment stays there until it is
+ * reused, or until a node trims its memory. */
 OFF_PATH void buffers_close_cache(void)
 {
     if (buffers_cache == NULL)

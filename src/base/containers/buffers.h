@@ -20,23 +20,23 @@ enum {
     BUFFERS_DEPOT_BYTES = 48 << 20,      /* the most that the depot holds */
 };
 
-/* Returns the usable size of a buffer for `size` bytes. It is at most a quarter more, or 16 bytes. */
+/* Returns the usable size of a buffer for `size` bytes. It exceeds `size` by at most a quarter, or by 16 bytes. */
 size_t buffers_capacity(size_t size);
 
-/* Returns uninitialized memory that is aligned for any type, or NULL without memory. size is not 0, and may be
- * untrusted. buffers_get_spare returns only a buffer that is kept already, and otherwise NULL. */
+/* Returns uninitialized memory that is aligned for any type, or NULL if memory is exhausted. size is not 0, and may be
+ * untrusted. buffers_get_spare returns only a freed buffer that has been kept for reuse, and otherwise NULL. */
 void *buffers_get(size_t size);
 void *buffers_get_spare(size_t size);
 
 /* Frees a buffer. size is the one that was requested, or any other with the same capacity. */
 void buffers_put(void *buffer, size_t size);
 
-/* Replaces a buffer of `size` bytes with one of new_size, which begins with the same `kept` bytes. Returns NULL without
- * memory, and leaves the buffer unchanged. */
+/* Replaces a buffer of `size` bytes with one of new_size, and preserves its first `kept` bytes. If memory is exhausted,
+ * it returns NULL and leaves the buffer unchanged. */
 void *buffers_resize(void *buffer, size_t size, size_t new_size, size_t kept);
 
-/* Give the calling thread a cache, and free it with its buffers. Under ASan and Memcheck both do nothing, so that these
- * tools still find a program's use of a freed argument or result. */
+/* These give the calling thread a cache, and free that cache with its buffers. Under ASan and Memcheck both do nothing,
+ * so that these tools still find a program's use of a freed argument or result. */
 void buffers_open_cache(void);
 void buffers_close_cache(void);
 

@@ -31,7 +31,8 @@ bool context_has_asan(void)
 bool context_checks_heap(void)
 {
     char byte = 0, bits = 0;
-    return context_has_asan() || VALGRIND_GET_VBITS(&byte, &bits, 1) != 0; /* of Valgrind's tools, Memcheck answers */
+    /* Of Valgrind's tools, only Memcheck answers this request. */
+    return context_has_asan() || VALGRIND_GET_VBITS(&byte, &bits, 1) != 0;
 }
 
 /* The first frame of every coroutine. */

@@ -11,7 +11,8 @@
 
 struct pids_segment {
     struct pid_slot slots[PIDS_SEGMENT]; /* must be first */
-    /* For each slot, serial << 32 | the number of holds; or NULL. Stored with release, and loaded with acquire. */
+    /* An array that has serial << 32 | the number of holds for each slot, or NULL before the segment's first hold. The
+     * pointer is stored with release order, and loaded with acquire order. */
     _Atomic(_Atomic uint64_t *) holds;
 };
 
@@ -166,7 +167,8 @@ static OFF_PATH void pids_create_holds(struct pids_segment *segment)
         free(fresh);
 }
 
-/* The serial is checked after each reading of the word, so that a late hold cannot replace those of the next pid. */
+/* The slot's serial is checked again after each load of the word that counts its holds. A late call for a pid that has
+ * ended therefore cannot overwrite the holds of the slot's next pid. */
 void pids_hold(struct pids *pids, uint64_t number)
 {
     const struct pid_slot *slot = pids_slot(pids, (uint32_t)number);

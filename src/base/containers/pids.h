@@ -85,9 +85,10 @@ struct pid_slot *pids_slot(const struct pids *pids, uint32_t slot);
 /* Returns a number above every slot that was ever allocated. Thread-safe. */
 uint32_t pids_count_slots(struct pids *pids);
 
-/* A *hold* records that something would end with a pid, such as a timer or a name. Any thread may add, remove and test
- * one, under any lock. Holds end with the pid, and a stale or invalid number is ignored. Only a segment in which a pid
- * was held has memory for them. A thread that sees a hold removed also sees what its remover did before. */
+/* A *hold* records that a process has something that would end with it, such as a timer or a name. Any thread may add,
+ * remove and test a hold, under any lock. Holds end with the pid, and a stale or invalid number is ignored. A segment
+ * allocates memory for holds only when one of its pids gets one. A thread that sees a hold removed also sees what its
+ * remover did before. */
 void pids_hold(struct pids *pids, uint64_t number);
 void pids_unhold(struct pids *pids, uint64_t number);
 bool pids_is_held(const struct pids *pids, uint64_t number);

@@ -39,7 +39,7 @@ static ON_PATH void runq_append(struct runq_ring *ring, struct work work)
 
 /* ---- Holding the queue ---- */
 
-/* Sequentially consistent: pairs with runq_is_quiet. */
+/* Takes the queue's lock. The operation is sequentially consistent, and pairs with the loads in runq_is_quiet. */
 static ON_PATH void runq_take_lock(struct runq *q)
 {
     perturb();
@@ -57,7 +57,8 @@ static void runq_set_access(struct runq *q, enum runq_access access)
     atomic_store_explicit(&q->access, (uint8_t)access, memory_order_relaxed);
 }
 
-/* The caller has the lock, and the owner has not entered. */
+/* Makes the queue shared, and moves the arrivals into the FIFO. The caller has the lock, and the owner is not between
+ * runq_enter and runq_leave. */
 static OFF_PATH void runq_become_shared(struct runq *q)
 {
     const uint32_t count = q->arrivals.tail;
@@ -85,9 +86,10 @@ ON_PATH void runq_lock_own(struct runq *q)
         runq_set_access(q, RUNQ_PRIVATE);
 }
 
-/* Takes the place of a barrier that the system refuses, as a seccomp filter may from any moment on. A core publishes a
- * store within microseconds, and at the latest at its next interrupt. So after this wait, the owner's `entered` is
- * visible, or the owner has seen the request. The queue then stays shared, so it waits only once. */
+/* Waits instead of running a barrier, if the system refuses that; a seccomp filter may begin to do so at any time. A
+ * core publishes a store within microseconds, and at the latest at its next interrupt. So after this wait, the owner's
+ * `entered` is visible, or the owner has seen the request. The queue then stays shared, so the wait happens only
+ * once. */
 static OFF_PATH void runq_await_stores(struct runq *q)
 {
     q->theft_turns = 0;
@@ -163,7 +165,8 @@ static OFF_PATH void runq_push_locked(struct runq *q, struct work work)
 ON_PATH void runq_push_own(struct runq *q, struct work work)
 {
     if (runq_enter(q)) {
-        if (__builtin_expect(runq_length(&q->fifo) != q->fifo.capacity, 1)) { /* growing would cost saved registers */
+        /* This fast path never grows the ring, since the call for that would make it save registers. */
+        if (__builtin_expect(runq_length(&q->fifo) != q->fifo.capacity, 1)) {
             runq_append(&q->fifo, work);
             runq_leave(q);
             return;
@@ -206,7 +209,8 @@ static ON_PATH bool runq_is_place(struct work work)
     return __builtin_expect(work.actor == NULL, 0) && work.task == NULL;
 }
 
-/* Dequeues the first entry of a FIFO that is not empty. A place goes to the oldest descendant if `turns` is NULL. */
+/* Dequeues the first entry of a FIFO that is not empty. If that entry is a place, it returns a descendant from `stack`,
+ * which is always the oldest one if `turns` is NULL. */
 static ON_PATH struct work runq_dequeue(struct runq_ring *fifo, struct runq_ring *stack, uint32_t *turns)
 {
     const uint32_t head = fifo->head;
@@ -244,7 +248,8 @@ void runq_sort_held(struct runq *q, struct runq_lane *(*lane_of)(void *context, 
     __atomic_store_n(&q->sorted, runq_length(&q->fifo), __ATOMIC_RELAXED);
 }
 
-/* Dequeues from a lane that is not empty, and removes one place of sorted work. */
+/* Dequeues work from a lane that is not empty, and removes from the queue's FIFO one place that stood for sorted
+ * work. */
 static ON_PATH struct work runq_dequeue_sorted(struct runq *q, struct runq_lane *lane, uint32_t *turns)
 {
     assert(q->sorted > 0);
@@ -264,7 +269,8 @@ ON_PATH bool runq_take_from_lane(struct runq *q, struct runq_lane *lane, struct 
     return true;
 }
 
-/* Dequeues the oldest entry of the first lane, which then goes last; or the oldest entry of all if none is sorted. */
+/* Dequeues the oldest entry of the first lane, and moves that lane to the end of the list. If no work is in a lane, it
+ * dequeues the queue's oldest entry. */
 static struct work runq_dequeue_for_thief(struct runq *q)
 {
     if (q->sorted == 0)

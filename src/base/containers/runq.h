@@ -39,40 +39,48 @@ enum { RUNQ_OLDEST_TURNS = 64, RUNQ_MAX_DEPTH = 32, RUNQ_SHARED_TURNS = 64 };
 struct work {
     struct actor *actor;
     union {
-        struct mesh_task *task; /* if `actor` is NULL */
-        uintptr_t depth;        /* otherwise */
+        struct mesh_task *task; /* the task, if `actor` is NULL */
+        uintptr_t depth;        /* the actor's depth, if `actor` is not NULL */
     };
 };
 
 struct runq_ring {
     struct work *entries;
-    uint32_t capacity;   /* a power of two, or 0 */
-    uint32_t head, tail; /* these only count up, and are masked on use. Stored atomically, for runq_count */
+    uint32_t capacity; /* a power of two, or 0 */
+    /* The positions of the first entry and of the end. They only count up, and are masked on use. They are stored
+     * atomically, because runq_count reads them without holding the queue. */
+    uint32_t head, tail;
 };
 
-/* A zeroed lane is empty. Its fields need the queue to be held. */
+/* A zeroed lane is empty. Only a thread that holds the queue may use the lane's fields. */
 struct runq_lane {
     struct runq_ring fifo, descendants;
     uint32_t turns;   /* counts the places that have been served */
-    struct list link; /* in runq.lanes, unless the lane is empty */
+    struct list link; /* the lane's link in runq.lanes, unless the lane is empty */
 };
 
 enum runq_access { RUNQ_SHARED, RUNQ_PRIVATE, RUNQ_ASKED };
 
 /* A zeroed struct is empty, and stays shared. To *hold* a queue is to have entered or locked it. */
 struct runq {
-    struct runq_ring fifo;     /* needs the queue to be held, like `descendants`, `turns`, `sorted` and `lanes` */
-    struct runq_ring arrivals; /* under `lock`. Its head is 0, and it is empty unless `access` is RUNQ_ASKED */
+    /* Only a thread that holds the queue may use `fifo`, `descendants`, `turns`, `sorted` and `lanes`. */
+    struct runq_ring fifo;
+    /* The work that other threads have pushed while `access` is RUNQ_ASKED; empty at all other times. Its head is
+     * always 0, and `lock` protects it. */
+    struct runq_ring arrivals;
     struct spin lock;
     _Atomic uint8_t access; /* an enum runq_access; written under `lock` */
     _Atomic bool entered;   /* the owner is using the queue without the lock */
-    uint32_t shared_turns;  /* the owner's locked operations until the queue becomes private; under `lock` */
-    uint32_t theft_turns;   /* the value of shared_turns after a theft; 0: the queue stays shared. Under `lock` */
+    /* The number of the owner's locked operations that remain until the queue becomes private; protected by `lock`. */
+    uint32_t shared_turns;
+    /* The value that shared_turns gets after a theft, or 0 if the queue is to stay shared; protected by `lock`. */
+    uint32_t theft_turns;
     struct runq_ring descendants;
     uint32_t turns;     /* counts the places that have been served */
     uint32_t used_tail; /* the end of the FIFO at the last runq_share_if_unused; owner only */
-    uint32_t sorted;    /* this many of the FIFO's first entries are places for work in lanes. Stored atomically */
-    struct list lanes;  /* the lanes that have work; valid while `sorted` is not 0 */
+    /* The number of entries at the front of the FIFO that are places for work in lanes; stored atomically. */
+    uint32_t sorted;
+    struct list lanes; /* the lanes that have work; valid while `sorted` is not 0 */
 };
 
 /* ---- For the owner ---- */
@@ -99,10 +107,10 @@ static ON_PATH void runq_leave(struct runq *q)
     atomic_store_explicit(&q->entered, false, memory_order_release);
 }
 
-/* Holds the queue until runq_unlock. */
+/* Locks the queue for its owner, who then holds it until runq_unlock. */
 void runq_lock_own(struct runq *q);
 
-/* Holds the queue, private or not, until runq_release_own, which takes the result. */
+/* Holds the queue, whether it is private or shared, until runq_release_own. Pass the result to that function. */
 static ON_PATH bool runq_hold_own(struct runq *q)
 {
     const bool is_private = runq_enter(q);
@@ -159,8 +167,8 @@ void runq_push(struct runq *q, struct work work);
 /* Dequeues up to max of the oldest entries into work, from each lane in turn, and returns their number. */
 uint32_t runq_steal(struct runq *q, struct work *work, uint32_t max);
 
-/* Holds the queue until runq_unlock. If the system refuses the barrier that a private queue needs, that takes 20 ms,
- * and the queue stays shared from then on. */
+/* Locks the queue, and holds it until runq_unlock. If the system refuses the barrier that a private queue needs, the
+ * call takes 20 ms, and the queue stays shared from then on. */
 void runq_lock(struct runq *q);
 
 static inline void runq_unlock(struct runq *q)
@@ -183,15 +191,16 @@ static inline struct actor *runq_actor_at(const struct runq_ring *ring, uint32_t
 /* Like runq_actor_at, for all rings of a held queue in sequence. Sets *is_beyond to whether `at` is past the last. */
 struct actor *runq_inspect(const struct runq *q, uint32_t at, bool *is_beyond);
 
-/* runq_position returns the FIFO's current end. runq_has_passed tests whether all work before it has been dequeued, or
- * with lanes, as much work. */
+/* runq_position returns the FIFO's current end. runq_has_passed tests whether all work before it has been dequeued. If
+ * the queue has lanes, it tests only that the same amount of work has been dequeued. */
 uint32_t runq_position(struct runq *q);
 bool runq_has_passed(struct runq *q, uint32_t position);
 
 /* Returns the number of entries. It may be too low while another thread changes the queue. */
 static inline uint32_t runq_count(const struct runq *q)
 {
-    const uint32_t tail = __atomic_load_n(&q->fifo.tail, __ATOMIC_ACQUIRE); /* keeps the order of the loads */
+    /* Acquire order keeps this load before the following ones. */
+    const uint32_t tail = __atomic_load_n(&q->fifo.tail, __ATOMIC_ACQUIRE);
     const uint32_t end = tail + __atomic_load_n(&q->arrivals.tail, __ATOMIC_ACQUIRE);
     const int32_t count = (int32_t)(end - __atomic_load_n(&q->fifo.head, __ATOMIC_RELAXED));
     return count > 0 ? (uint32_t)count : 0;
@@ -210,7 +219,8 @@ static ON_PATH bool runq_has_unsorted(const struct runq *q)
     return runq_count(q) != __atomic_load_n(&q->sorted, __ATOMIC_RELAXED);
 }
 
-/* For the owner, which need not hold the queue. Only the answer `true` is certain, because a thief may empty a lane. */
+/* Whether a lane is empty. Only the owner calls this, and need not hold the queue. Only the answer `true` is certain,
+ * because a thief may empty a lane. */
 static ON_PATH bool runq_lane_is_empty(const struct runq_lane *lane)
 {
     return __atomic_load_n(&lane->fifo.head, __ATOMIC_RELAXED) == lane->fifo.tail;

@@ -1,4 +1,5 @@
-/* What each user holds of a resource (share.h), for users that are known only by a hash, such as remote capabilities.
+/* Counts how much of a resource each user holds (share.h), for users that are known only by a hash, such as remote
+ * capabilities.
  *
  * A tally has a fixed number of *cells*, so it allocates nothing. Users whose hashes select the same cell have one
  * share between them. A zeroed tally is empty. The functions are thread-safe, and relaxed: a share is approximate. */
@@ -13,11 +14,11 @@
 
 enum {
     SHARE_CELLS = 509,
-    SHARE_NO_CELL = 0, /* for a unit that counts for no user, and to which only the limit applies */
+    SHARE_NO_CELL = 0, /* the cell for a unit that counts for no user, so that only the total limit applies to it */
 };
 
 struct share_tally {
-    _Atomic uint32_t held[1 + SHARE_CELLS]; /* by cell; that of SHARE_NO_CELL stays 0 */
+    _Atomic uint32_t held[1 + SHARE_CELLS]; /* the number of units held in each cell; always 0 for SHARE_NO_CELL */
 };
 
 static inline uint16_t share_cell_of(uint64_t hash)
@@ -37,7 +38,7 @@ static inline void share_tally_add(struct share_tally *tally, uint16_t cell, int
         atomic_fetch_add_explicit(&tally->held[cell], (uint32_t)change, memory_order_relaxed);
 }
 
-/* A tally with the total of its units. */
+/* A tally, together with the total number of units that its users hold. */
 struct share_quota {
     _Atomic uint32_t total;
     struct share_tally tally;

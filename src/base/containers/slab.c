@@ -27,7 +27,7 @@ enum { BATCH_MAX = 32, BATCH_BYTES = 8192, CHUNK_HEADER = 64, EMPTY_CHUNKS_MAX =
 enum { CHUNK_BYTES_MIN = 1 << 16, CHUNK_PAGES_MIN = 4 };
 
 struct slab_chunk {
-    struct list link; /* its link in pool->open, unless the chunk is full */
+    struct list link; /* the chunk's link in pool->open, unless the chunk is full */
     void *free;
     uint32_t cell_bytes;
     uint32_t fresh; /* offset of the first never-used cell */

@@ -247,7 +247,7 @@ void stack_pool_put(struct stack_pool *pool, struct stack *stack)
     if (keep)
         return;
 
-    stack_release(pool, stack); /* no other thread has it, so no lock is needed */
+    stack_release(pool, stack); /* no other thread has this stack, so no lock is needed */
     pthread_mutex_lock(&pool->lock);
     stack_push(&pool->clean, stack);
     pool->live--;

@@ -56,7 +56,8 @@ struct stack_pool {
     size_t max_cached;
     size_t chunk_stacks;
     bool guard_by_advice;
-    bool closes_clean; /* if writable memory is limited: a free stack that releases its pages becomes inaccessible */
+    /* A free stack that releases its pages also becomes inaccessible. It is set if writable memory is limited. */
+    bool closes_clean;
 
     /* The mappings that hold the stacks. Each is stored under the lock with release order, because stack_guard_owner
      * reads them without the lock. */

@@ -151,7 +151,7 @@ static void wheel_sort(struct list *head)
     }
 }
 
-/* Timers with equal delays are in order already. The list is not empty. */
+/* Whether a non-empty list of timers is sorted by deadline. Timers with equal delays are in order already. */
 static bool wheel_is_sorted(struct list *head)
 {
     struct list *link = head->next;

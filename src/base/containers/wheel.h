@@ -33,7 +33,7 @@ struct wheel {
     uint64_t tick;       /* the current tick; all timers up to it are due or removed */
     size_t count;        /* the number of pending timers, including those that are due */
     uint64_t soonest;    /* no timer in any slot has an earlier tick than this; undefined if count is 0 */
-    uint64_t hurried_ns; /* see wheel_hurry; 0 once the wheel has reached it */
+    uint64_t hurried_ns; /* the time that was passed to wheel_hurry; 0 once the wheel has reached it */
     enum wheel_resolution resolution;
     struct list due;
     uint64_t filled[WHEEL_WORDS]; /* bit s is set if slots[s] is not empty */
@@ -48,8 +48,9 @@ void wheel_init(struct wheel *wheel, enum wheel_resolution resolution, uint64_t 
  * wheel_pop and wheel_add terminates. */
 void wheel_add(struct wheel *wheel, struct timer *timer, uint64_t deadline_ns);
 
-/* Makes wheel_advance exact until it has reached now_ns, which is not 0, so that a timer with that deadline need not
- * wait for the end of its slot. Until then wheel_next_ns returns 0, unless the wheel is empty. */
+/* Makes wheel_advance behave like wheel_advance_exactly until the wheel has reached now_ns, which must not be 0, so
+ * that a timer with that deadline need not wait for the end of its slot. Until then wheel_next_ns returns 0, unless the
+ * wheel is empty. */
 static inline void wheel_hurry(struct wheel *wheel, uint64_t now_ns)
 {
     wheel->hurried_ns = now_ns > wheel->hurried_ns ? now_ns : wheel->hurried_ns;

@@ -18,8 +18,9 @@ struct catalog_type {
         const char *label;
         struct catalog_type *type;
         const char *declared; /* in a schema: the name in the source code; "" if the part is only read, never saved */
-        char key[15];         /* if key_len is set: the first bytes of the label, a quote and a colon */
-        uint8_t key_len;      /* set by catalog_find_keys; 0 only slows down convert_quick.h */
+        char key[15]; /* if key_len is set, the first bytes of the JSON key: the label, its closing quote and a colon */
+        /* The label's length, set by catalog_find_keys; 0 is allowed, but slows down convert_quick.h. */
+        uint8_t key_len;
     } * parts;
     const char *name;
     int64_t min;
@@ -50,8 +51,8 @@ static inline const struct catalog_part *catalog_find_part(const struct catalog_
 
 enum { CATALOG_MAX_KEYS = 64 };
 
-/* Sets key_len to the length of the label, in those first fields of a struct whose labels are unique, and are the same
- * bytes in JSON and in a short atom. A reader can then compare them without decoding. */
+/* Sets key_len to the length of the label for each of a struct's first CATALOG_MAX_KEYS fields whose label is unique,
+ * and has the same bytes in JSON as in a short atom. A reader can then compare those labels without decoding them. */
 static inline void catalog_find_keys(struct catalog_type *type)
 {
     for (uint32_t i = 0; type->kind == MESH_SHAPE_STRUCT_ && i < type->count && i < CATALOG_MAX_KEYS; i++) {
@@ -67,7 +68,7 @@ static inline void catalog_find_keys(struct catalog_type *type)
     }
 }
 
-/* Whether an integer type has this value. */
+/* Whether a value is within the range of an integer type. */
 static inline bool catalog_holds(const struct catalog_type *type, int64_t whole)
 {
     return whole >= type->min && (whole < 0 || (uint64_t)whole <= type->max);

@@ -1,8 +1,8 @@
 /* JSON-to-term decoder for the plain mapping, which convert.h defines.
  *
- * This is the general reader, for whatever convert_quick_read.c leaves, and for all errors. It writes the term in
- * one pass, without a tree. The external term format has a container's count before its elements; the count is
- * filled in when the container ends.
+ * This is the general reader, which handles whatever convert_quick_read.c does not, and reports all errors. It writes
+ * the term in one pass, without a tree. The external term format has a container's count before its elements; the count
+ * is filled in when the container ends.
  *
  * That pass is also the term's validation, so the result is marked as valid (out->sound). The keys of an object are
  * compared by their hashes, and only if two may be equal does mesh_term_check decide. */
@@ -346,7 +346,8 @@ static int convert_plain_open(struct convert_plain *p, bool is_object)
                                   p->depth == CONVERT_MAX_DEPTH ? CONVERT_MAX_DEPTH : CONVERT_CLIENT_DEPTH);
     convert_plain_skip_blanks(p);
     if (convert_plain_accept(p, is_object ? '}' : ']')) {
-        if (p->is_strict && ++p->elements > p->max_elements) /* counted twice, as by convert_fits_exact */
+        /* An empty container counts twice, as in convert_fits_exact. */
+        if (p->is_strict && ++p->elements > p->max_elements)
             return convert_plain_too_many(p);
         return is_object ? cursor_put_header(p->out, TAG_MAP, 0) : cursor_put_byte(p->out, TAG_NIL);
     }

@@ -1,5 +1,5 @@
-/* Reads usual JSON into a term, by the plain mapping or directed by a type: see convert_quick.h. A NULL type stands for
- * the plain mapping.
+/* Reads common JSON into a term, by the plain mapping or directed by a type: see convert_quick.h. A NULL type stands
+ * for the plain mapping.
  *
  * The text must end with a closing bracket, which stops every scan for digits or blanks. So the position is compared
  * with the end only after a bracket, and within a string or a literal.
@@ -21,12 +21,12 @@
 enum {
     CONVERT_QUICK_SLACK = 40,
     CONVERT_QUICK_HEADER = 5, /* the bytes of a tag and a count */
-    CONVERT_QUICK_DIGITS = 18 /* this many always fit int64_t */
+    CONVERT_QUICK_DIGITS = 18 /* a number with this many digits always fits int64_t */
 };
 
 struct convert_quick {
     const uint8_t *end;
-    const uint8_t *full; /* CONVERT_QUICK_SLACK before the end of the buffer */
+    const uint8_t *full; /* the position CONVERT_QUICK_SLACK bytes before the buffer's end */
     mesh_buf *out;
     mesh_buf *keys; /* the hashes of the keys in the open objects */
     size_t elements, depth_left;
@@ -50,7 +50,8 @@ static ON_PATH const uint8_t *convert_quick_skip_blanks(const uint8_t *at)
     return at;
 }
 
-/* Continues at `at`, which may be NULL, and at the end of the buffer's content. */
+/* Returns the position from which to continue: `at`, which may be NULL, in the input, and the end of the buffer's
+ * content in the output. */
 static OFF_PATH struct convert_position convert_quick_resume(struct convert_quick *q, const uint8_t *at)
 {
     mesh_buf *out = q->out;
@@ -133,8 +134,8 @@ static ON_PATH struct convert_position convert_quick_string(struct convert_quick
     return convert_quick_end_string(p, *len);
 }
 
-/* Reads the name of a struct's field or an enum's value as an atom. The search begins at *part, and
- * sets it to NULL if the type lacks the name. */
+/* Reads the name of a struct's field or an enum's value as an atom. The search for the name begins at *part, which is
+ * then set to the part that was found, or to NULL if the type lacks the name. */
 static ON_PATH struct convert_position convert_quick_label(const struct convert_quick *q,
                                                            const struct catalog_type *type, struct convert_position p,
                                                            const struct catalog_part **part)
@@ -196,7 +197,7 @@ static ON_PATH struct convert_position convert_quick_number(enum mesh_shape_kind
     return kind == MESH_SHAPE_FLOAT_ ? convert_quick_put_float(at, p.to, (double)whole) : CONVERT_QUICK_FAILED;
 }
 
-/* Reads true, false or null. A letter after it fails as the next token. */
+/* Reads true, false or null. A letter that follows the literal is rejected later, as an invalid next token. */
 static ON_PATH struct convert_position convert_quick_literal(const struct convert_quick *q, struct convert_position p)
 {
     static const struct {
@@ -247,7 +248,8 @@ static OFF_PATH struct convert_position convert_quick_any(struct convert_quick *
     return convert_quick_value(q, type, p);
 }
 
-/* Reads an integer or a short ASCII string, which need no call. Returns CONVERT_QUICK_FAILED for any other value. */
+/* Reads an integer or a short ASCII string without a function call. Returns CONVERT_QUICK_FAILED for any other
+ * value. */
 static ON_PATH struct convert_position convert_quick_simple(const uint8_t *end, const struct catalog_type *type,
                                                             struct convert_position p)
 {
@@ -261,8 +263,8 @@ static ON_PATH struct convert_position convert_quick_simple(const uint8_t *end, 
     return convert_quick_end_string(p, len);
 }
 
-/* Ends a container at its bracket, and counts its elements. Only the outermost may end the text, and its caller tests
- * that, so any other value is followed by a byte. */
+/* Reads a container's closing bracket, and counts its elements. Only the outermost container may end the text, which
+ * the caller checks, so every other value is followed by at least one byte. */
 static ON_PATH struct convert_position convert_quick_close(struct convert_quick *q, struct convert_position p,
                                                            uint8_t bracket, size_t elements)
 {
@@ -303,7 +305,7 @@ static struct convert_position convert_quick_array(struct convert_quick *q, cons
 
 /* ---- Objects ---- */
 
-/* Reads the key of this field and its colon, if the text has them as they are. Otherwise returns false. */
+/* Reads this field's key and its colon, if the text has exactly those bytes next. Otherwise it returns false. */
 static ON_PATH bool convert_quick_take_key(const uint8_t *end, const struct catalog_part *field,
                                            struct convert_position *p)
 {
@@ -327,15 +329,16 @@ static ON_PATH bool convert_quick_take_key(const uint8_t *end, const struct cata
     return true;
 }
 
-/* The state of reading members in any order. */
+/* The state for reading an object whose members may come in any order. */
 struct convert_quick_members {
     const struct catalog_part *next; /* the field that probably comes next */
-    uint64_t fields;                 /* a bit for each field with a key_len that has occurred */
-    uint64_t hashes;                 /* a bit for each hash of another key; bit 0 is set once two share a bit */
+    uint64_t fields;                 /* a bit for each field that has a key_len and has occurred in the object */
+    uint64_t hashes;                 /* a bit for the hash of each other key; bit 0 is set once two keys share a bit */
     uint32_t hashed, dropped;
 };
 
-/* Notes a key, whose field may be NULL. Returns false if it is known to repeat, or is not allowed. */
+/* Records that a key has occurred; field is its field, or NULL. Returns false if the key is known to be a duplicate, or
+ * is not allowed. */
 static ON_PATH bool convert_quick_note_key(struct convert_quick *q, const struct catalog_type *type,
                                            const struct catalog_part *field, mesh_bytes key,
                                            struct convert_quick_members *m)
@@ -384,7 +387,7 @@ static ON_PATH struct convert_position convert_quick_member(struct convert_quick
     return field != NULL ? convert_quick_value(q, field->type, p) : CONVERT_QUICK_FAILED;
 }
 
-/* Begins an object, whose header convert_quick_end_map writes. */
+/* Skips an object's opening brace, and leaves room for the map's header, which convert_quick_end_map writes. */
 static ON_PATH struct convert_position convert_quick_begin_map(struct convert_position p)
 {
     return (struct convert_position){convert_quick_skip_blanks(p.at + 1), p.to + CONVERT_QUICK_HEADER};
@@ -399,7 +402,7 @@ static ON_PATH struct convert_position convert_quick_end_map(struct convert_quic
     return convert_quick_close(q, p, '}', 2 * (size_t)count);
 }
 
-/* Reads the rest of an object from a key on. The first `count` fields of the type have been read. */
+/* Reads the rest of an object, starting at a key. The first `count` fields of the type have already been read. */
 static ON_PATH struct convert_position convert_quick_pairs(struct convert_quick *q, const struct catalog_type *type,
                                                            struct convert_position p, size_t header, uint32_t count)
 {
@@ -438,7 +441,8 @@ static OFF_PATH struct convert_position convert_quick_unordered(struct convert_q
     return convert_quick_pairs(q, type, p, header, count);
 }
 
-/* As long as the members have the order of their fields, no key needs a search, and none can repeat. */
+/* Reads an object as a struct. As long as its members come in the order of the struct's fields, no key needs a search,
+ * and none can be a duplicate. */
 static PATH_ENTRY struct convert_position convert_quick_struct(struct convert_quick *q, const struct catalog_type *type,
                                                                struct convert_position p)
 {
@@ -453,7 +457,8 @@ static PATH_ENTRY struct convert_position convert_quick_struct(struct convert_qu
             break;
         struct convert_position next = convert_quick_simple(q->end, field->type, value);
         if (next.at == NULL) {
-            if (*value.at == 'n' && field->type->kind != MESH_SHAPE_OPTIONAL_) /* it may be skipped */
+            /* A member whose value is null may have to be skipped. */
+            if (*value.at == 'n' && field->type->kind != MESH_SHAPE_OPTIONAL_)
                 break;
             if ((next = convert_quick_any(q, field->type, value)).at == NULL || next.at == q->end)
                 return CONVERT_QUICK_FAILED;
@@ -486,7 +491,7 @@ static struct convert_position convert_quick_arguments(struct convert_quick *q, 
     return count >= catalog_required(method) ? convert_quick_close(q, p, ']', count) : CONVERT_QUICK_FAILED;
 }
 
-/* Returns the end of a text that is not empty, without the blanks that usually follow. */
+/* Returns the end of a non-empty text, without its trailing spaces and line ends. */
 static const uint8_t *convert_quick_trim(mesh_bytes json)
 {
     const uint8_t *const at = json.data, *end = at + json.len;
@@ -495,7 +500,7 @@ static const uint8_t *convert_quick_trim(mesh_bytes json)
     return end;
 }
 
-/* Appends a text as a value of the type, or as the arguments if that is a method. */
+/* Converts a JSON text and appends it as a value of the type or, if the type is a method, as its arguments. */
 static bool convert_quick_text(const struct catalog_type *type, bool is_document, mesh_bytes json,
                                const struct convert_limits *max, mesh_buf *out)
 {
@@ -532,14 +537,14 @@ bool convert_quick_read(mesh_bytes json, const struct convert_limits *max, mesh_
     return convert_quick_text(NULL, false, json, max, out);
 }
 
-/* Whether this file converts the containers of a type in its own loops. */
+/* Whether this file converts a container of this type itself, instead of passing it to the general code. */
 static bool convert_quick_has_loop(const struct catalog_type *type)
 {
     const enum mesh_shape_kind kind = catalog_unwrap(type)->kind;
     return kind == MESH_SHAPE_STRUCT_ || kind == MESH_SHAPE_LIST_ || kind == MESH_SHAPE_SET_ || kind == MESH_SHAPE_ANY_;
 }
 
-/* Appends a text that is one string, and so may be long. */
+/* Converts and appends a JSON text that consists of one string, which may be long. */
 static bool convert_quick_lone_string(const struct catalog_type *type, mesh_bytes json, mesh_buf *out)
 {
     const uint8_t *const end = convert_quick_trim(json);

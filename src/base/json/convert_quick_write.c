@@ -1,7 +1,7 @@
-/* Writes a usual term as JSON, by the typed or the plain mapping: see convert_quick.h.
+/* Writes a term of the common kinds as JSON, by the typed or the plain mapping: see convert_quick.h.
  *
- * A type affects only tuples and the atom ok, which the general writer gets. So the type of a value is looked up only
- * then, from the keys that lead to it.
+ * A type affects only tuples and the atom ok, which are passed to the general writer. So the type of a value is looked
+ * up only in those cases, from the keys that lead to the value.
  *
  * Each value is followed by a comma, which the closing bracket replaces. Before each element or member, the buffer has
  * room for CONVERT_QUICK_ROOM bytes, and a string reserves that much after itself. */
@@ -14,20 +14,21 @@
 #include "base/term/text/decimal.h"
 #include "base/term/text/number.h"
 
-enum { CONVERT_QUICK_ROOM = CHUNK_BYTES + NUMBER_FLOAT_MAX + 12 }; /* a short key, a number and punctuation */
+/* Enough bytes for a short key, a number and punctuation. */
+enum { CONVERT_QUICK_ROOM = CHUNK_BYTES + NUMBER_FLOAT_MAX + 12 };
 
 struct convert_quick_writer {
     const uint8_t *end;
-    const uint8_t *full; /* CONVERT_QUICK_ROOM before the end of the buffer */
+    const uint8_t *full; /* the position CONVERT_QUICK_ROOM bytes before the buffer's end */
     mesh_buf *out;
-    const struct catalog_type *type; /* of the whole term */
+    const struct catalog_type *type; /* the type of the whole term */
     size_t depth;
 };
 
-/* Says where a value lies. NULL stands for the whole term. */
+/* The place of a value within the term, as a chain of keys. NULL stands for the whole term. */
 struct convert_place {
-    const struct convert_place *outer; /* the place of its container */
-    const uint8_t *key;                /* a short atom or a binary; NULL in a list */
+    const struct convert_place *outer; /* the place of the value's container */
+    const uint8_t *key;                /* the value's key, as a short atom or a binary; NULL in a list */
 };
 
 static struct convert_position convert_quick_put_map(struct convert_quick_writer *w, const struct convert_place *place,
@@ -68,7 +69,7 @@ static ON_PATH uint8_t *convert_quick_make_room(struct convert_quick_writer *w, 
     return __builtin_expect(w->full - to >= (ptrdiff_t)more, 1) ? to : convert_quick_grow(w, to, more);
 }
 
-/* Has the general writer append the value at `place`, or with is_pair, a member of the map there. */
+/* Calls the general writer to append the value at `place` or, with is_pair, one key and value of the map at `place`. */
 static OFF_PATH struct convert_position convert_quick_put_other(struct convert_quick_writer *w,
                                                                 const struct convert_place *place,
                                                                 struct convert_position p, bool is_pair)
@@ -106,7 +107,8 @@ static ON_PATH bool convert_quick_put_string(struct convert_quick_writer *w, str
     return true;
 }
 
-/* Likewise for a text of up to a chunk, after a header of this size. It needs no room beyond CONVERT_QUICK_ROOM. */
+/* Like convert_quick_put_string, for a text that fits into one chunk and follows a term header of `header` bytes. It
+ * needs no room beyond CONVERT_QUICK_ROOM. */
 static ON_PATH bool convert_quick_put_short(const uint8_t *end, size_t header, struct convert_position *p)
 {
     if (end - p->at < (ptrdiff_t)(header + CHUNK_BYTES))
@@ -136,7 +138,8 @@ static ON_PATH struct convert_position convert_quick_put_word(const uint8_t *ato
     return (struct convert_position){atom + 2 + atom[1], __builtin_mempcpy(to, word, strlen(word))};
 }
 
-/* Writes a small integer or a short string, which need no call. Returns false, having advanced nothing, for others. */
+/* Writes a small integer or a short string without a function call. For any other term, it returns false and leaves *p
+ * unchanged. */
 static ON_PATH bool convert_quick_put_simple(const uint8_t *end, struct convert_position *p)
 {
     const uint8_t *at = p->at;
@@ -153,7 +156,7 @@ static ON_PATH bool convert_quick_put_simple(const uint8_t *end, struct convert_
     return true;
 }
 
-/* Writes a value that convert_quick_put_simple has left. */
+/* Writes a value that convert_quick_put_simple could not write. */
 static ON_PATH struct convert_position
 convert_quick_put_value(struct convert_quick_writer *w, const struct convert_place *place, struct convert_position p)
 {
@@ -193,7 +196,7 @@ convert_quick_put_any(struct convert_quick_writer *w, const struct convert_place
     return convert_quick_put_simple(w->end, &p) ? p : convert_quick_put_value(w, place, p);
 }
 
-/* Writes a pair whose key is not short. `value` is the place of its value. */
+/* Writes a key and its value, if the key is not a short string. `value` is the place of the value. */
 static OFF_PATH struct convert_position
 convert_quick_put_pair(struct convert_quick_writer *w, const struct convert_place *value, struct convert_position p)
 {

@@ -30,7 +30,7 @@ static size_t convert_read_skip_string(const char *text, size_t len, size_t at)
     return at < len ? at + 1 : len;
 }
 
-/* It counts delimiters, so the text must be valid JSON. */
+/* The elements are counted by their delimiters, so the text must be valid JSON. */
 bool convert_fits_exact(mesh_bytes json)
 {
     const char *text = json.data;

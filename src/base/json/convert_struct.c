@@ -17,10 +17,11 @@
 #include "base/term/text/number.h"
 #include "base/util/bytes.h"
 
-enum { CONVERT_STRUCT_ROOM = CHUNK_BYTES + NUMBER_FLOAT_MAX + 12 }; /* a short key, a number and punctuation */
+/* Enough bytes for a short key, a number and punctuation. */
+enum { CONVERT_STRUCT_ROOM = CHUNK_BYTES + NUMBER_FLOAT_MAX + 12 };
 
 struct convert_struct {
-    const uint8_t *full; /* CONVERT_STRUCT_ROOM before the end of the buffer */
+    const uint8_t *full; /* the position CONVERT_STRUCT_ROOM bytes before the buffer's end */
     mesh_buf *out;
 };
 
@@ -36,7 +37,8 @@ static mesh_buf *convert_struct_pause(const struct convert_struct *w, const uint
     return w->out;
 }
 
-/* Continues at the end of the buffer's content, with room for `more` bytes and CONVERT_STRUCT_ROOM. */
+/* Reserves `more` bytes plus CONVERT_STRUCT_ROOM, and returns the end of the buffer's content, where writing
+ * continues. */
 static OFF_PATH uint8_t *convert_struct_resume(struct convert_struct *w, mesh_buf *out, size_t more)
 {
     if (cursor_reserve(out, more + CONVERT_STRUCT_ROOM) != MESH_OK)
@@ -65,7 +67,7 @@ static OFF_PATH uint8_t *convert_struct_put_other(struct convert_struct *w, cons
     return convert_struct_resume(w, w->out, 0);
 }
 
-/* Writes the text of the value at `at`, which needs an escape or is not ASCII. */
+/* Writes the text of the value at `at`, for a text that needs an escape or is not ASCII. */
 static OFF_PATH uint8_t *convert_struct_put_escaped(struct convert_struct *w, const mesh_field *row, const char *at,
                                                     mesh_bytes text, const uint8_t *to)
 {
@@ -102,7 +104,7 @@ static ON_PATH uint8_t *convert_struct_put_signed(int64_t value, uint8_t *to)
     return (uint8_t *)decimal_append((char *)to + 1, 0 - (uint64_t)value);
 }
 
-/* Writes the member or element at `at`, which is no array. */
+/* Writes the member or element at `at`, which is not an array. */
 static ON_PATH uint8_t *convert_struct_put_value(struct convert_struct *w, const struct fields_step *s, const char *at,
                                                  uint8_t *to)
 {
@@ -142,7 +144,7 @@ static ON_PATH uint8_t *convert_struct_put_value(struct convert_struct *w, const
 
 /* ---- Containers ---- */
 
-/* Ends a container, which has a final comma unless it is empty. */
+/* Writes a container's closing bracket. It replaces the last comma, unless the container is empty. */
 static ON_PATH uint8_t *convert_struct_close(struct convert_struct *w, uint8_t *to, bool is_empty, uint8_t bracket)
 {
     to -= !is_empty;
@@ -171,7 +173,7 @@ static OFF_PATH uint8_t *convert_struct_put_long_key(struct convert_struct *w, m
     return convert_text(name, convert_struct_pause(w, to)) == MESH_OK ? convert_struct_resume(w, w->out, 0) : NULL;
 }
 
-/* Writes the name in a step's key, which a chunk of padding follows. */
+/* Writes a field's name as a JSON key. The name is in the step's key, which is followed by a chunk of padding. */
 static ON_PATH uint8_t *convert_struct_put_key(struct convert_struct *w, const struct fields_step *s, uint8_t *to)
 {
     const size_t len = s->key_len - 2;
@@ -200,7 +202,8 @@ static PATH_ENTRY uint8_t *convert_struct_put(struct convert_struct *w, const st
     return convert_struct_close(w, to, plan->count == 0, '}');
 }
 
-/* A sound plan has no terms and no repeated keys, so its term would need no check. */
+/* A sound plan has no fields that are arbitrary terms, and no repeated keys, so the struct's term would need no
+ * validation. */
 bool convert_struct_write(const struct fields_plan *plan, const void *object, mesh_buf *out)
 {
     struct convert_struct w = {.out = out};

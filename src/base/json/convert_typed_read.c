@@ -14,7 +14,7 @@
 #include "base/util/reason.h"
 #include "base/util/utf8.h"
 
-enum { CONVERT_TYPED_SHOWN_BYTES = 40 /* bytes of a key or value that a reason shows */ };
+enum { CONVERT_TYPED_SHOWN_BYTES = 40 /* the most bytes of a key or value in an error text */ };
 
 struct convert_typed {
     mesh_buf *out;
@@ -23,7 +23,7 @@ struct convert_typed {
     char path[200];   /* the path to the mismatched value, built from its end; if too long, it loses its start */
     char problem[200];
     bool is_cut;
-    bool hides_values; /* a reason has only the types of values */
+    bool hides_values; /* an error text names the types of values, but does not show them */
     bool is_document;  /* the input is another program's document (convert_typed_document); `name` is then empty */
     bool needs_check;  /* the result needs mesh_term_check, since it may have duplicate keys or be too deep */
 };
@@ -582,7 +582,8 @@ static int convert_typed_body(const struct catalog_type *method, const char *nam
         rc = mesh_put_atom(out, mesh_str(name));
     while (rc == MESH_OK && done < count)
         rc = convert_typed_value(&t, method->parts[++done].type, &r);
-    if (rc == MESH_OK && !t.needs_check && out->len <= MESH_TERM_MAX_ELEMENTS) /* bytes bound the element count */
+    /* A term has no more elements than bytes. */
+    if (rc == MESH_OK && !t.needs_check && out->len <= MESH_TERM_MAX_ELEMENTS)
         out->sound = out->len;
     reason->text[0] = '\0';
     if (rc == MESH_ENOMATCH && done > 0)

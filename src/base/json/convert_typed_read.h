@@ -32,8 +32,7 @@ int convert_typed_arguments(const struct catalog_type *method, mesh_term body, m
 /* Replaces the content of out with the document converted to `type`, which must come from a schema, since its flags are
  * used. The document was written for another program (docs/reference/json.md): unknown members are skipped, as are
  * nulls that their type does not allow, and no variant needs a tag. Errors: MESH_ENOMATCH, with a reason in UTF-8 that
- * names the place; MESH_ENOMEM.
- * With hides_values, the reason has the type of a value in its place. */
+ * names the place; MESH_ENOMEM. With hides_values, the reason names a value's type instead of showing the value. */
 int convert_typed_document(const struct catalog_type *type, mesh_term document, bool hides_values, mesh_buf *out,
                            mesh_reason *reason);
 

@@ -385,7 +385,7 @@ static int convert_write_key(const struct convert_writer *writer, const struct c
     return convert_write_other_key(writer->out, type, r);
 }
 
-/* Consumes the beginning of {:if, CONDITION, VALUE}, if that is next. Returns whether the value is to be written. */
+/* If a template's next term is {:if, CONDITION, VALUE}, consumes it up to VALUE. Returns whether to write the value. */
 static bool convert_write_condition(mesh_reader *r)
 {
     mesh_reader at = *r;

@@ -147,7 +147,9 @@ static ON_PATH uint64_t cursor_hash_key(const uint8_t *key, size_t len)
  * should be a constant, a byte beyond ASCII ends it too. */
 static ON_PATH size_t cursor_plain_len(text_chunk chunk, bool is_ascii)
 {
-    const text_chunk moved = chunk ^ 2; /* has the quote in the place of the space, next to the control characters */
+    /* The XOR swaps the quote with the space, so that one comparison finds both the quote and the control
+     * characters. */
+    const text_chunk moved = chunk ^ 2;
     const text_chunk is_high = is_ascii ? moved > ' ' : (moved ^ INT8_MIN) > INT8_MIN + ' ';
     return chunk_first_clear(is_high & ~(chunk == '\\'));
 }
@@ -158,8 +160,8 @@ static ON_PATH size_t cursor_copy_chunk(uint8_t *to, const uint8_t *from)
     return cursor_plain_len(chunk_copy(to, from), true);
 }
 
-/* Copies up to len bytes of text as far as cursor_plain_len allows, and returns that length. It may overwrite
- * CHUNK_BYTES more than it returns. */
+/* Copies up to len bytes of text, stopping where cursor_plain_len would, and returns the number copied. It may
+ * overwrite up to CHUNK_BYTES further bytes of the destination. */
 static ON_PATH size_t cursor_copy_plain(uint8_t *to, const uint8_t *from, size_t len, bool is_ascii)
 {
     size_t n = 0;
@@ -168,12 +170,12 @@ static ON_PATH size_t cursor_copy_plain(uint8_t *to, const uint8_t *from, size_t
         if (plain < CHUNK_BYTES)
             return n + plain;
     }
-    __builtin_memset(to + n, 0, CHUNK_BYTES); /* the rest is tested in its copy, which a NUL then ends */
+    __builtin_memset(to + n, 0, CHUNK_BYTES); /* the last bytes are tested in their copy, where a NUL ends them */
     copy_few(to + n, from + n, len % CHUNK_BYTES);
     return n + cursor_plain_len(chunk_load(to + n), is_ascii);
 }
 
-/* Likewise for UTF-8. Sets *is_valid to whether the copy is that. */
+/* Like cursor_copy_plain, but for UTF-8 text. Sets *is_valid to whether the copied text is valid UTF-8. */
 static ON_PATH size_t cursor_copy_utf8(uint8_t *to, const uint8_t *from, size_t len, bool *is_valid)
 {
     const size_t ascii = cursor_copy_plain(to, from, len, true);

@@ -33,7 +33,7 @@ struct comparison {
     bool loses_facts;   /* the new types cannot express all that the saved types did; for schema_subsumes */
     bool adds_field;    /* the new types write a field that the saved ones did not */
     bool is_unrecorded; /* adds_field holds for every saved version of the current part */
-    bool is_rename;     /* of the difference that the next compare_report reports */
+    bool is_rename;     /* the difference that the next compare_report reports may be a rename */
     struct hash_table reported, visited;
     struct schema_part saved, next;
     struct compare_pair *at, *last;

@@ -72,7 +72,8 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
     const bool in_c = c->next.flags & SCHEMA_IN_C, keeps = next->flags & MESH_SHAPE_KEEPS_;
     const bool moves_rows = heir != NULL && c->at->mode & COMPARE_IN_KEY;
     mesh_reason *remedy = &c->remedy;
-    c->is_rename = next->kind == MESH_SHAPE_STRUCT_ && c->is_unrecorded;   /* the new field may be in any struct */
+    /* The field may have been renamed, even if the new field is in another struct. */
+    c->is_rename = next->kind == MESH_SHAPE_STRUCT_ && c->is_unrecorded;
     if (heir != NULL && keeps && strcmp(heir->declared, gone->label) == 0) /* MESH_SAVED_AS came after the rename */
         reason_write(remedy, "if no build has saved %s, remove that MESH_SAVED_AS; else merge %s in upgrade_fields",
                      heir->label, gone->label);

@@ -142,7 +142,7 @@ static bool schema_walk(struct comparison *c, mesh_term saved, mesh_term next)
 }
 
 /* Whether the part `next` has a field that is new to each of its versions in the list `saved`. Not inlined, so that its
- * comparison is off the stack during that of its caller. */
+ * struct comparison is not on the stack while the caller runs its own. */
 __attribute__((noinline)) static bool schema_is_unrecorded(mesh_term saved, mesh_term next)
 {
     struct comparison c;

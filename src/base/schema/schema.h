@@ -44,7 +44,8 @@ struct schema_difference {
     const char *path;   /* where the difference is, such as state.items[].price, tables.orders.key or methods.add[0] */
     const char *effect; /* what would happen to the saved data */
     const char *remedy; /* what to write in the source to avoid that; may be empty */
-    /* A field or a table is gone, and one that none of the saved parts has is new. Only schema_compare sets it. */
+    /* Whether the difference may be a rename: a field or a table is gone, and the new schema has one that no saved part
+     * has. Only schema_compare sets it. */
     bool is_rename;
 };
 
@@ -58,10 +59,10 @@ int schema_of_module(const mesh_module *module, mesh_buf *out);
 int schema_of_table(mesh_bytes name, const mesh_shape *key, const mesh_shape *value, bool is_listed, mesh_buf *out);
 
 /* Replaces the content of out with a part that describes no data, and only says that a table of this name has been
- * declared. Its own name begins with a NUL, so it is the counterpart of no other part. Errors: MESH_ENOMEM. */
+ * declared. Its own name begins with a NUL, so no comparison matches it with another part. Errors: MESH_ENOMEM. */
 int schema_of_table_name(mesh_bytes name, mesh_buf *out);
 
-/* Whether a list of parts has one for this table, or one of schema_of_table_name. */
+/* Whether a list of parts has one that describes this table, or one that schema_of_table_name has made for it. */
 bool schema_knows_table(mesh_term parts, mesh_bytes name);
 
 /* Sets *id to a part's kind and name. Returns false if the term is no part, or has a kind from a later release. */
@@ -75,7 +76,8 @@ const char *schema_path(const struct schema_id *id, char *text, size_t size);
 
 /* ---- Comparison: these return the worst verdict. `report`, which may be NULL, gets each unsafe difference ---- */
 
-/* Judges how the new types `next` read data that was written with the types `saved`. An empty `next` was removed. */
+/* Judges how the new types `next` read data that was written with the types `saved`. An empty `next` means that the
+ * part was removed. */
 enum schema_verdict schema_compare_parts(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
 
 /* Compares each part in the list `saved` with the part of the same name in the schema `next`. `saved` may hold several

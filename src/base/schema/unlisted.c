@@ -1,5 +1,5 @@
-/* Finds unlisted members: see unlisted.h. A gap between two listed members that is too long for padding has one. For a
- * shorter gap, the check asks a probe that MESH_FIELDS has compiled. */
+/* Finds unlisted members: see unlisted.h. If the gap between two listed members is too long to be padding, it contains
+ * an unlisted one. For a shorter gap, the check asks a probe that MESH_FIELDS has compiled. */
 #include "base/schema/unlisted.h"
 
 #include <stdlib.h>
@@ -10,22 +10,25 @@
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
 
-enum { UNLISTED_TRAILER_BYTES = 32 }; /* see enum mesh_probe_kind */
+/* The bytes after the struct that a probe may use: see enum mesh_probe_kind. */
+enum { UNLISTED_TRAILER_BYTES = 32 };
 
 /* The bytes of a listed member. The name is "" for bytes of a class that belong to no member, and NULL for the end. */
 struct unlisted_span {
     const char *name;
     size_t begin, end;
-    size_t align; /* 0 if it is unknown */
+    size_t align; /* the member's alignment, or 0 if it is unknown */
 };
 
 struct unlisted_struct {
     const mesh_field *rows;
     const char *name;
     size_t size, align;
-    bool hides_alignment;   /* members may be those of an inner struct or union, which has padding of its own */
-    const uint8_t *members; /* if the padding is known: the struct's bytes, which are 0 only there */
-    mesh_reason places;     /* of unlisted members, as in "after price" */
+    /* The members' alignments are not used, for example because they may belong to an inner struct or union, which has
+     * padding of its own. */
+    bool hides_alignment;
+    const uint8_t *members; /* an image of the struct in which only the padding is 0; NULL if the padding is unknown */
+    mesh_reason places;     /* the places of the unlisted members, such as "after price" */
 };
 
 /* ---- Gaps ---- */
@@ -85,7 +88,7 @@ static void unlisted_add_place(struct unlisted_struct *s, const char *after)
                  is_first ? "at its start" : "after ", is_first ? "" : after);
 }
 
-/* Adds the first gap that has a member to s->places, or with `any` each gap. */
+/* Adds to s->places the first gap that contains an unlisted member or, with `any`, every gap. */
 static void unlisted_find_gaps(struct unlisted_struct *s, bool any)
 {
     struct unlisted_span last = {0};
@@ -109,7 +112,8 @@ static size_t unlisted_count_from(const struct unlisted_struct *s, size_t offset
     return count;
 }
 
-/* Adds the last member to s->places from which on the compiler has counted more members than the rows list. */
+/* Finds the last listed member from which to the struct's end the compiler has counted more members than the rows list,
+ * and adds it to s->places. */
 static void unlisted_compare_counts(struct unlisted_struct *s, const uint8_t *counts)
 {
     const char *after = NULL;
@@ -225,7 +229,8 @@ int unlisted_check_module(const mesh_module *module, bool saves_nothing, mesh_re
         all.rc = unlisted_check_class(module->shape->details.list_members, why);
     if (all.rc == MESH_OK && details->state != NULL)
         all.rc = unlisted_check_type(TYPE_GRAPH_SHAPE, details->state, why);
-    if (details->tables != NULL) /* a constructor that throws fails each start instead */
+    /* An error is ignored here: a constructor that throws makes each start of a process fail instead. */
+    if (details->tables != NULL)
         (void)details->tables(unlisted_on_table, &all);
     return all.rc;
 }

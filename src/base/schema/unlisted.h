@@ -17,7 +17,8 @@
 int unlisted_check_type(enum type_graph_form form, const void *type, mesh_reason *why);
 
 /* Checks a valid module's state, its declared tables, and the parameters and results of its typed methods. It
- * constructs an object of a class that has tables. saves_nothing: a class without MESH_FIELDS may have data. */
+ * constructs an object of a class that has tables. With saves_nothing, a class without MESH_FIELDS may have data
+ * members. */
 int unlisted_check_module(const mesh_module *module, bool saves_nothing, mesh_reason *why);
 
 /* Whether a valid module's state has a member in MESH_UNSAVED, at any depth, or is a typed class that has data but no

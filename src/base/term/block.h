@@ -13,7 +13,9 @@
 
 struct block {
     atomic_uint refs;
-    uint32_t size; /* of its buffer, or UINT32_MAX if that is larger. It lets the only owner lower `len` */
+    /* The size of the block's buffer, or UINT32_MAX if it is larger. Since it is recorded, the only owner of a block
+     * may lower `len`. */
+    uint32_t size;
     size_t len;
     uint8_t bytes[];
 };
@@ -21,7 +23,8 @@ struct block {
 /* Allocates len uninitialized bytes with one reference. Returns NULL if out of memory (len may be untrusted). */
 struct block *block_create(size_t len);
 
-/* Like block_create, but returns NULL unless the memory is allocated already. So a peer's claim may decide len. */
+/* Like block_create, but only reuses a spare buffer, and returns NULL if there is none. So len may be a size that a
+ * peer has merely announced. */
 struct block *block_create_spare(size_t len);
 
 /* Allocates a block with one reference and a copy of len bytes. Returns NULL if out of memory. */
@@ -39,15 +42,17 @@ static inline struct block *block_of_buf(const mesh_buf *buf)
     return (struct block *)(void *)(buf->data - offsetof(struct block, bytes));
 }
 
-/* Returns the content of buf as a block with one reference, and leaves buf empty. It copies only inline content, and
- * that which fills less than half of its memory. Returns NULL if out of memory, and then leaves buf unchanged. */
+/* Returns the content of buf as a block with one reference, and leaves buf empty. The content is copied only if it is
+ * inline, or fills less than half of its memory. Returns NULL if out of memory, and then leaves buf unchanged. */
 struct block *block_take_from(mesh_buf *buf);
 
-/* A *lent* frame is valid, as with MESH_TERM_SOUND, and begins the bytes of a block, which a message may share instead
- * of copying them. Its owner is that block's address plus 1, so a copy of the frame with the same owner is not lent. */
+/* A *lent* frame lies at the start of a block, so that a message may share the block instead of copying the frame. It
+ * is known to be valid, as with MESH_TERM_SOUND. Its `owner` is the block's address plus 1, so a copy of the frame that
+ * keeps this `owner` does not count as lent. */
 enum { BLOCK_LENT_MIN_BYTES = 4096 }; /* a shorter message is copied, and so keeps its fast path */
 
-/* Returns the frame in a buf that is never written again. It is lent if it is long, and fills half of its memory. */
+/* Returns a view of the frame in buf, which must never be written again. The frame is lent if it is long, and fills at
+ * least half of the buffer's memory. */
 static inline mesh_term block_lend(const mesh_buf *buf)
 {
     const bool is_lent = buf->len >= BLOCK_LENT_MIN_BYTES && buf->len >= buf->cap / 2;

@@ -218,7 +218,8 @@ __attribute__((noinline)) static int build_with_structs(const struct mesh_patter
     mesh_arg encoded[MESH_PATTERN_MAX_HOLES];
     struct fields_fault fault;
     int error = MESH_OK;
-    bool is_sound = len < MESH_TERM_MAX_DEPTH; /* a level takes two bytes, so the structs cannot lie too deep */
+    /* Each level of the pattern takes two bytes, so a short pattern cannot nest the structs too deeply. */
+    bool is_sound = len < MESH_TERM_MAX_DEPTH;
     LOCAL_BUF(maps);
     for (uint32_t i = 0; i < p->count && !error; i++) {
         const size_t start = maps.len;

@@ -32,7 +32,7 @@ static ON_PATH digest_sum digest_compress(const uint64_t *key, const uint8_t *da
     return sum;
 }
 
-/* The length comes first, since it decides which of the words after it are sums. */
+/* The length is hashed first, as a part of the key, because it determines which of the following words are NH sums. */
 uint64_t digest_of(const struct digest_key *key, uint64_t previous, mesh_bytes bytes)
 {
     struct siphash_state s = siphash_begin((struct siphash_key){key->outer.k0 ^ previous, key->outer.k1 ^ bytes.len});

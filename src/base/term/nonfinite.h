@@ -7,7 +7,7 @@
 
 #include "base/util/bytes.h"
 
-enum { NONFINITE_TERM_BYTES = sizeof "neg_infinity" + 1 }; /* the longest of them, as a term */
+enum { NONFINITE_TERM_BYTES = sizeof "neg_infinity" + 1 }; /* the encoded size of the longest of these atoms */
 
 /* Returns the name of the atom for a value that is not finite. */
 static inline mesh_bytes nonfinite_name(double value)
@@ -15,7 +15,7 @@ static inline mesh_bytes nonfinite_name(double value)
     return mesh_str(isnan(value) ? "nan" : value > 0 ? "infinity" : "neg_infinity");
 }
 
-/* Sets *value and returns true if a name is one of the three. */
+/* If a name is that of one of these three atoms, sets *value to its double and returns true. */
 static inline bool nonfinite_read(mesh_bytes name, double *value)
 {
     const double values[] = {HUGE_VAL, -HUGE_VAL, (double)NAN};

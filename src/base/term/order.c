@@ -143,7 +143,7 @@ static int order_compare_exports(struct order *o, const struct head *a, const st
     struct head x = *a, y = *b;
     x.next = a->data;
     y.next = b->data;
-    for (int i = 0; i < 2; i++) { /* module and function */
+    for (int i = 0; i < 2; i++) { /* compares the module, and then the function */
         if (head_read(x.next, a->next, &x) != MESH_OK || head_read(y.next, b->next, &y) != MESH_OK)
             return 0;
         int c = order_compare_atoms(o, &x, &y);
@@ -252,7 +252,8 @@ static int order_open_records(struct order_walk *w, const struct head *a, const 
 {
     const uint8_t *x = a->next, *y = b->next;
     int c = 0;
-    for (int i = 0; i < 2 && a->count != b->count && c == 0 && !w->o->error; i++) { /* module and name */
+    /* Compares the module, and then the name. */
+    for (int i = 0; i < 2 && a->count != b->count && c == 0 && !w->o->error; i++) {
         c = order_compare(w->o, x, w->a_end, y, w->b_end);
         if (head_skip(&x, w->a_end) != MESH_OK || head_skip(&y, w->b_end) != MESH_OK)
             w->o->error = MESH_EBADTERM;

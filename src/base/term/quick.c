@@ -12,7 +12,7 @@
 #include "base/util/load.h"
 
 enum { KEYS_MAX = 8 };
-enum { QUICK_WALK_DEPTH = 12, QUICK_WALK_KEYS = 64 /* in all open maps together */ };
+enum { QUICK_WALK_DEPTH = 12, QUICK_WALK_KEYS = 64 /* the most keys in all open maps together */ };
 
 /* Returns the encoded size of the small atom at p, or 0 if it is truncated or not ASCII. The tag at p[0] is not
  * checked. `left`, the number of readable bytes, is at least 2. */
@@ -95,9 +95,9 @@ static ON_PATH size_t quick_flat_map(const uint8_t *p, size_t left)
 
 /* An open container. */
 struct quick_level {
-    uint32_t left;      /* its unread elements, or pairs */
-    uint32_t first_key; /* the index of a map's first hash; UINT32_MAX for another container */
-    uint64_t seen;      /* a bit for each of a map's hashes, which spares most searches */
+    uint32_t left;      /* the number of the container's unread elements, or pairs */
+    uint32_t first_key; /* the index of the hash of a map's first key; UINT32_MAX for another container */
+    uint64_t seen;      /* a bit for the hash of each of a map's keys, which avoids most searches for a duplicate */
 };
 
 /* Validates a map's key, and returns its encoded size, or 0. Equal keys have equal hashes. The map's header precedes

@@ -13,8 +13,8 @@
 size_t quick_length(const uint8_t *data, size_t len);
 
 struct quick_extent {
-    uint32_t depth;    /* the most levels of containers that the term may have */
-    uint32_t elements; /* the most terms that it may consist of; on success, the number that it has */
+    uint32_t depth;    /* the limit on the term's levels of containers */
+    uint32_t elements; /* the limit on the number of elements; on success, their actual number */
     size_t scanned;    /* the bytes that were read; on success, the size of the term */
 };
 

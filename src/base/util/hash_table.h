@@ -23,7 +23,8 @@ struct hash_table {
     uint32_t size, count; /* the numbers of buckets (0 or a power of two) and of nodes */
 };
 
-/* These add a node ahead of others with its hash. Without memory, the first returns false and the second aborts. */
+/* These add a node ahead of others with its hash. If memory is exhausted, the first returns false and the second
+ * aborts. */
 bool hash_table_add(struct hash_table *table, struct hash_node *node);
 void hash_table_must_add(struct hash_table *table, struct hash_node *node);
 

@@ -14,7 +14,9 @@ static struct literals_range {
     uintptr_t from;
     _Atomic size_t size;
 } literals_ranges[LITERALS_MAX_RANGES];
-static _Atomic size_t literals_range_count; /* relaxed, since it only divides the array; it may exceed its length */
+/* The number of ranges that were claimed, which may exceed the array's length. It is relaxed, since it only divides the
+ * array among threads. */
+static _Atomic size_t literals_range_count;
 
 /* The texts of literals_keep, one after the other. */
 static char literals_copies[LITERALS_COPY_BYTES];

@@ -8,8 +8,8 @@
  * object that literals_add_object has noted. Constants that have pointers count too. Thread-safe. */
 bool literals_are_permanent(const void *address);
 
-/* Returns the text if it is permanent, or else a copy that is; equal texts share one. NULL if the room for copies is
- * full. Thread-safe. */
+/* Returns the text itself if it is permanent, and otherwise a permanent copy, which equal texts share. Returns NULL if
+ * the space for copies is full. Thread-safe. */
 const char *literals_keep(const char *text);
 
 /* Notes that the shared object which contains this address is never unloaded. Objects beyond a limit are ignored. */

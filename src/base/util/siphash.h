@@ -87,8 +87,8 @@ static inline uint64_t siphash13(struct siphash_key key, const void *data, size_
     return siphash_of(key, (const unsigned char *)data, len, false);
 }
 
-/* Equals siphash13, and takes an eighth fewer instructions for kilobytes. Its loop is unrolled, and stops at a multiple
- * of 256 bytes, since the hash includes the length modulo that. */
+/* Returns the same hash as siphash13, with an eighth fewer instructions for inputs of kilobytes. Its loop is unrolled,
+ * and stops at a multiple of 256 bytes, since the hash includes the length modulo 256. */
 static inline uint64_t siphash13_long(struct siphash_key key, const void *data, size_t len)
 {
     struct siphash_state s = siphash_begin(key);

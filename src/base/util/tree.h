@@ -18,10 +18,11 @@ struct tree {
 /* Returns < 0, 0 or > 0 as the key is less than, equal to or greater than the node's. */
 typedef int (*tree_compare_fn)(const void *key, const struct tree_node *node);
 
-/* These functions find a node, and return NULL if there is no such node. */
+/* These functions find a node, and return NULL if there is no such node. tree_first_from finds the first node whose key
+ * is at least `key`, and tree_last_before the last one whose key is less. */
 struct tree_node *tree_find(const struct tree *tree, const void *key, tree_compare_fn compare);
-struct tree_node *tree_first_from(const struct tree *tree, const void *key, tree_compare_fn compare);  /* >= key */
-struct tree_node *tree_last_before(const struct tree *tree, const void *key, tree_compare_fn compare); /* < key */
+struct tree_node *tree_first_from(const struct tree *tree, const void *key, tree_compare_fn compare);
+struct tree_node *tree_last_before(const struct tree *tree, const void *key, tree_compare_fn compare);
 struct tree_node *tree_first(const struct tree *tree);
 struct tree_node *tree_last(const struct tree *tree);
 struct tree_node *tree_next(const struct tree_node *node);

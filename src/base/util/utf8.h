@@ -33,7 +33,7 @@ bool utf8_parse_port(const char *text, size_t len, uint16_t *port);
 
 /* ---- The text of a user's file: UTF-8 without NUL, which may begin with a byte order mark ---- */
 
-/* The reason for refusing anything else. It follows the name of the file and the line. */
+/* The error text for a file that is not such text. In a message, it follows the file's name and the line number. */
 #define UTF8_REFUSAL "the text is not UTF-8"
 
 /* Returns the bytes after a leading byte order mark, or all of them if there is none. */

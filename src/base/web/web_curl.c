@@ -9,7 +9,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/minmax.h"
 
-enum { WEB_CURL_OLDEST = CURL_VERSION_BITS(7, 76, 0) }; /* that of RHEL 9; WEB_CLIENT_LIBRARY names it */
+enum { WEB_CURL_OLDEST = CURL_VERSION_BITS(7, 76, 0) }; /* the version in RHEL 9; WEB_CLIENT_LIBRARY states it too */
 
 struct web_curl libcurl;
 struct web_zlib libz;

@@ -43,7 +43,8 @@ struct web_curl {
 #undef WEB_CURL_MEMBER
 };
 
-/* zlib's functions, likewise. Its macros deflateInit2 and inflateInit2 expand to the names of their members. */
+/* zlib's functions, constant once loaded. zlib's macros deflateInit2 and inflateInit2 expand to the names of members of
+ * this struct. */
 struct web_zlib {
 #define WEB_ZLIB_MEMBER(name) __typeof__(name) *(name);
     WEB_ZLIB_FUNCTIONS(WEB_ZLIB_MEMBER)

@@ -213,7 +213,7 @@ static int web_engine_on_connect(void *context, curlsocktype purpose, const stru
     }
     wheel_add(&job->engine->wheel, &job->timer, job->engine->now_ns); /* runs web_engine_try_next_address */
     struct web_address address = {{[10] = 0xff, 0xff}};
-    const char *bytes = (const char *)to + offsetof(struct curl_sockaddr, addr); /* it has addrlen bytes */
+    const char *bytes = (const char *)to + offsetof(struct curl_sockaddr, addr); /* the address is addrlen bytes long */
     if (to->family == AF_INET)
         memcpy(address.bytes + 12, bytes + offsetof(struct sockaddr_in, sin_addr), 4);
     else if (to->family == AF_INET6)
@@ -485,7 +485,7 @@ static void web_engine_on_event(struct web_engine *e, int fd, uint32_t events)
     const int ready = (events & ~(uint32_t)EPOLLOUT ? CURL_POLL_IN : 0) | (events & EPOLLOUT ? CURL_POLL_OUT : 0);
     if (s->job != NULL)
         s->job->active_ns = e->now_ns;
-    /* For a paused transfer, libcurl would buffer a whole window of HTTP/2. */
+    /* A paused transfer that may use HTTP/2 is not read, because libcurl would buffer a whole flow-control window. */
     const bool must_not_read = s->job != NULL && s->job->is_paused && s->job->offers_http2;
     if (s->multi != NULL && !must_not_read)
         web_engine_drive(s->multi, fd, ready);

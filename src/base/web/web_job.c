@@ -204,7 +204,8 @@ static bool web_job_create_handle(struct web_job *job, const char *agent)
      * whole record anyway. */
     if (!job->offers_http2)
         return libcurl.easy_setopt(easy, CURLOPT_BUFFERSIZE, 2048L) == 0;
-    (void)libcurl.easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS); /* if libcurl has HTTP/2 */
+    /* This takes effect only if libcurl supports HTTP/2. */
+    (void)libcurl.easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS);
     /* This RTSP option stops libcurl from logging a refused stream on a reused connection as a disconnect, which would
      * hide it from web_job_on_log. It does not affect HTTP otherwise. */
     (void)libcurl.easy_setopt(easy, CURLOPT_RTSP_REQUEST, (long)CURL_RTSPREQ_RECEIVE);

@@ -73,7 +73,7 @@ enum {
     FIELDS_OWNED = 4,   /* pointers to memory that the struct owns and frees */
     FIELDS_OPAQUE = 8,  /* an unsaved member whose type the table does not describe */
     FIELDS_CACHED = 16, /* pointers like those of FIELDS_COPIED, in an unsaved member */
-    FIELDS_KEPT = FIELDS_COPIED | FIELDS_CACHED /* the pointers for which a state needs a block */
+    FIELDS_KEPT = FIELDS_COPIED | FIELDS_CACHED /* the kinds of pointers for which a state needs a block (kept.h) */
 };
 unsigned fields_pointers(const mesh_field *fields);
 unsigned fields_row_pointers(const mesh_field *row);
@@ -173,10 +173,13 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bo
 struct fields_host {
     bool (*is_in_row)(const void *at); /* whether an address is in a durable table's row; may be NULL */
     bool (*warn)(const char *problem);
-    struct arena **(*memory)(const void *owner);     /* the arena for the struct `owner`; NULL if it owns its values */
-    struct pieces_place (*place)(const void *owner); /* who else frees the values that it owns; may be NULL */
-    bool (*is_temporary)(const void *address);       /* whether an address ends with the running handler; may be NULL */
-    bool (*salvages)(void); /* whether a state is being written that is lost unless the write succeeds; may be NULL */
+    struct arena **(*memory)(const void *owner); /* the arena for the struct `owner`; NULL if it owns its values */
+    /* Returns who else, besides the struct `owner`, frees that struct's values (pieces.h). May be NULL. */
+    struct pieces_place (*place)(const void *owner);
+    /* Whether the memory at an address ends with the running handler. May be NULL. */
+    bool (*is_temporary)(const void *address);
+    /* Whether the state that is being written would be lost unless the write succeeds. May be NULL. */
+    bool (*salvages)(void);
     bool (*may_quote)(const void *at); /* whether an error text may show the value at an address; may be NULL */
 };
 void fields_set_host(const struct fields_host *host);
@@ -188,7 +191,7 @@ bool fields_host_salvages(void);
 
 /* A copy of a struct, into which a term has been read. */
 struct fields_staged {
-    void *copy; /* NULL once it is settled, and after an error */
+    void *copy; /* the copy; NULL after fields_settle, and after an error */
     struct arena *memory;
     const struct fields_plan *plan;
     bool is_allocated;
@@ -200,9 +203,9 @@ union fields_space {
     uint8_t bytes[256];
 };
 
-/* Read a term into a validated mesh_struct argument, all or nothing. fields_stage reads into a copy of the struct,
- * which may lie in `space` unless that is NULL. fields_settle frees the copy, after moving it into the struct if
- * `commit`. */
+/* These read a term into a validated mesh_struct argument, all or nothing. fields_stage reads into a copy of the
+ * struct, which may lie in `space` unless that is NULL. fields_settle frees the copy, after moving it into the struct
+ * if `commit`. */
 int fields_stage(const mesh_arg *value, mesh_term term, enum fields_source source, union fields_space *space,
                  struct fields_staged *staged, struct fields_fault *fault);
 void fields_settle(const mesh_arg *value, struct fields_staged *staged, bool commit);

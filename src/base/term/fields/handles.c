@@ -46,12 +46,14 @@ int handles_check_state(const mesh_field *fields, struct fields_fault *fault)
 
 /* ---- Pruning ---- */
 
-/* What was found of the calls in a struct. The first two are about the handles outside its lists. */
+/* Flags for the handles that a struct contains: one outside its lists whose call is waiting, one outside its lists
+ * whose call has ended, and one in a list whose call has ended. */
 enum { HANDLES_WAIT = 1, HANDLES_ENDED = 2, HANDLES_ENDED_IN_LIST = 4 };
 
 static unsigned handles_visit(const mesh_field *fields, char *object, bool (*is_waiting)(mesh_from from));
 
-/* Returns HANDLES_ENDED_IN_LIST or 0. */
+/* Removes the elements of a list whose calls have all ended. Returns HANDLES_ENDED_IN_LIST if a remaining element still
+ * has the handle of an ended call, and otherwise 0. */
 static unsigned handles_prune_list(const mesh_field *row, struct fields_list *list, bool (*is_waiting)(mesh_from from))
 {
     char *items = list->items;
@@ -71,7 +73,7 @@ static unsigned handles_prune_list(const mesh_field *row, struct fields_list *li
     return (left & (HANDLES_ENDED | HANDLES_ENDED_IN_LIST)) != 0 ? HANDLES_ENDED_IN_LIST : 0;
 }
 
-/* Prunes the lists in a struct, and returns what is left. */
+/* Prunes the lists in a struct, and returns the HANDLES_ flags for the handles that remain. */
 static unsigned handles_visit(const mesh_field *fields, char *object, bool (*is_waiting)(mesh_from from))
 {
     unsigned found = 0;

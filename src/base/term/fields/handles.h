@@ -1,6 +1,6 @@
 /* The handles of methods that reply later (mesh/actor.h), in structs with field tables.
  *
- * A handle means nothing outside the activation that has got it, so it is never saved or sent. Nor is a list whose
+ * A handle means nothing outside the activation that received it, so it is never saved or sent. Nor is a list whose
  * elements have handles: restored without them, its elements would stand for callers that are not there. */
 #ifndef BASE_TERM_FIELDS_HANDLES_H
 #define BASE_TERM_FIELDS_HANDLES_H
@@ -16,9 +16,9 @@ bool handles_are_in(const mesh_field *row);
 /* Checks that a state's table saves no handle, and no list or array with one. Otherwise returns MESH_EINVAL. */
 int handles_check_state(const mesh_field *fields, struct fields_fault *fault);
 
-/* Removes each element from a struct's lists that has got handles, of whose calls none waits. A handle in a list within
- * the element does not count, and nor does one that is zeroed. The other elements keep their order.
- * Returns whether a handle that does not wait is left anywhere in the struct. */
+/* Removes from a struct's lists each element that has handles, if none of their calls is still waiting. Zeroed handles
+ * do not count, nor do those in a list within the element. The other elements keep their order. Returns whether the
+ * struct still has a handle, anywhere, whose call has ended. */
 bool handles_prune(const mesh_field *fields, void *object, bool (*is_waiting)(mesh_from from));
 
 #endif

@@ -49,11 +49,14 @@ static size_t kept_open_array(const struct layout_slot *slot, const char *owner,
 /* ---- The quick pass ----
  *
  * Most states have only strings and short lists of flat elements, and most handlers leave at most a few *strays*, which
- * are values outside the block. The quick pass copies those. At anything else, a walk starts over. */
+ * are values outside the block. The quick pass copies those. If it meets anything else, it gives up, and the general
+ * walk below starts from the beginning. */
 
-enum { KEPT_PASS_ELEMENTS_MAX = 8 * KEPT_SHRINK_EVERY }; /* kept_may_shrink needs the walk's count of a longer list */
+/* The longest list for the quick pass. A longer one is left to the walk, which counts its elements for
+ * kept_may_shrink. */
+enum { KEPT_PASS_ELEMENTS_MAX = 8 * KEPT_SHRINK_EVERY };
 
-/* Returns false if the stray dangles or does not fit. */
+/* Copies a stray value into the block. Returns false if the value points into `dead`, or does not fit. */
 static OFF_PATH bool kept_copy_stray(struct kept_block *b, const mesh_field *row, void *at, const mesh_bytes *dead)
 {
     if (b == &kept_none.block || fields_is_within(*dead, *(const void **)at))
@@ -81,7 +84,8 @@ static ON_PATH char *kept_find_stray(char *at, const char *end, size_t stride, m
     return at;
 }
 
-/* Keeps the values of a list's flat elements. Long runs are tested in groups, up to their first stray. */
+/* Copies the strays among a list's flat elements into the block, and returns false if one cannot be copied. A long list
+ * is tested in groups of pointers, up to its first stray. */
 static OFF_PATH bool kept_pass_elements(struct kept_block *b, const struct layout_slot *slot,
                                         const struct fields_list *list, const mesh_bytes *dead)
 {
@@ -100,7 +104,7 @@ static OFF_PATH bool kept_pass_elements(struct kept_block *b, const struct layou
     return true;
 }
 
-/* Whether a list needs neither a copy nor a mark. */
+/* Whether a list needs no work: it does not have to be copied into the block, nor marked as vacant. */
 static ON_PATH bool kept_is_settled(const struct kept_block *b, const struct fields_list *list)
 {
     const struct fields_header *header = list->header;
@@ -110,7 +114,7 @@ static ON_PATH bool kept_is_settled(const struct kept_block *b, const struct fie
            (list->count - 1 < header->capacity || (list->count == 0 && header->is_vacant));
 }
 
-/* Keeps the values of one slot, or returns false if the state needs a walk. */
+/* Copies the strays of one slot into the block. Returns false if the state needs the general walk. */
 static ON_PATH bool kept_pass_slot(struct kept_block *b, const struct layout_slot *slot, char *at,
                                    const mesh_bytes *dead)
 {
@@ -128,7 +132,7 @@ static ON_PATH bool kept_pass_slot(struct kept_block *b, const struct layout_slo
 
 struct kept_walk {
     struct fields_mover mover;
-    size_t elements; /* those of the runs so far */
+    size_t elements; /* the total number of elements in the runs so far */
 };
 
 static void kept_walk_run(struct kept_walk *w, const struct layout *layout, char *first, size_t count, size_t stride);
@@ -210,7 +214,8 @@ static void kept_walk_run(struct kept_walk *w, const struct layout *layout, char
 
 /* ---- Copying ---- */
 
-/* Copies a state's strays into b, and sets *elements to the number of those with pointers. False: b has filled up. */
+/* Copies a state's strays into b, and sets *elements to the number of list and array elements that have pointers.
+ * Returns false if b is too small. */
 static bool kept_fill(const struct layout *layout, void *state, struct kept_block *b, mesh_bytes dead,
                       const char **dangling, size_t *elements)
 {
@@ -230,8 +235,8 @@ static bool kept_fill(const struct layout *layout, void *state, struct kept_bloc
     return w.mover.missing == 0;
 }
 
-/* Returns the size of all that a state points to. With `empties`, it also resets the empty and dangling members that
- * precede the first value, which is all of them if it returns 0. */
+/* Returns the size of all data that a state points to. With `empties`, it also resets the empty and dangling members
+ * that precede the first one with data. If it returns 0, it has thus reset all of them. */
 static size_t kept_measure(const struct layout *layout, void *state, mesh_bytes dead, const char **dangling,
                            bool empties)
 {
@@ -251,7 +256,7 @@ static size_t kept_measure(const struct layout *layout, void *state, mesh_bytes 
 /* Gives a state a new block, unless it needs none, or all values fit into the old one and use a quarter of it.
  *
  * A small block that is replaced gets more room, since its state evidently changes. The last byte of a block is the
- * empty string, so that this passes the same test as any other. */
+ * empty string, so that an empty string passes the same range test as any other. */
 static OFF_PATH int kept_replace(const struct layout *layout, void *state, bool fits, mesh_bytes dead,
                                  const char **dangling)
 {
@@ -274,7 +279,8 @@ static OFF_PATH int kept_replace(const struct layout *layout, void *state, bool 
     return MESH_OK;
 }
 
-/* Whether to search a block for unused space. That measures each string, so it is rarer if there are many. */
+/* Whether it is time to search a block for unused space. The search measures each string, so it runs less often for a
+ * state with many elements. */
 static ON_PATH bool kept_may_shrink(struct kept_block *b, size_t elements)
 {
     if (b->size <= KEPT_SHRINK_BYTES || ++b->handlers < min_u64(KEPT_SHRINK_EVERY + elements / 8, UINT16_MAX))
@@ -283,7 +289,8 @@ static ON_PATH bool kept_may_shrink(struct kept_block *b, size_t elements)
     return true;
 }
 
-/* is_passed: the quick pass has kept all values. */
+/* The slow path of kept_copy, which walks the state, and replaces its block if necessary. is_passed means that the
+ * quick pass has already copied all strays. */
 static OFF_PATH int kept_copy_rest(const struct layout *layout, void *state, bool is_passed, mesh_bytes dead,
                                    const char **dangling)
 {
@@ -312,7 +319,7 @@ ON_PATH int kept_copy(const struct layout *layout, void *state, mesh_bytes dead,
 /* ---- Hashing ---- */
 
 struct kept_hash {
-    struct fields_mover mover; /* only its `lists` */
+    struct fields_mover mover; /* only its field `lists` is used */
     const struct digest_key *key;
     uint64_t digest;
 };
@@ -320,7 +327,8 @@ struct kept_hash {
 static void kept_hash_run(struct kept_hash *h, const struct layout *layout, const char *first, size_t count,
                           size_t stride);
 
-/* A list that is not kept needs no hash: its members are in a const struct, or in elements that are hashed. */
+/* Hashes the elements of the lists in one slot. A list whose elements are not in the block needs no hash: its own
+ * members lie in a const struct, or in elements that are hashed. */
 static void kept_hash_slot(struct kept_hash *h, const struct layout_slot *slot, const char *at)
 {
     const struct fields_list *list = (const void *)at;

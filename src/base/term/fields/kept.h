@@ -19,8 +19,8 @@ struct digest_key;
 struct kept_block {
     uint8_t *low, *high; /* the bounds of the free range, which lies between the lists and the strings */
     uint64_t size : 48;
-    uint64_t handlers : 16; /* since the last search for unused space */
-    uint64_t digest;        /* the caller's note of kept_hash_lists, or 0. kept_copy resets it */
+    uint64_t handlers : 16; /* the number of handlers since the last search for unused space */
+    uint64_t digest;        /* a result of kept_hash_lists that the caller has cached here, or 0; kept_copy resets it */
     _Alignas(max_align_t) uint8_t bytes[];
 };
 
@@ -30,7 +30,7 @@ static inline struct kept_block *kept_block_of(const struct layout *layout, cons
     return *(struct kept_block *const *)(const void *)((const char *)state + layout->tail_offset);
 }
 
-/* Whether a block, which may be NULL, has lists, if only replaced ones. */
+/* Whether a block, which may be NULL, contains any list, even one that the state no longer uses. */
 static inline bool kept_has_lists(const struct kept_block *b)
 {
     return b != NULL && b->low != b->bytes;
@@ -46,7 +46,8 @@ int kept_copy(const struct layout *layout, void *state, mesh_bytes dead, const c
 /* Hashes the elements of the saved lists in a state's block; never 0. The value changes if the block is replaced. */
 uint64_t kept_hash_lists(const struct layout *layout, const void *state, const struct digest_key *key);
 
-/* Empties the members of a state, also the unsaved ones that a block would hold, without following their pointers. */
+/* Empties the members of a state without following their pointers. That includes the unsaved members whose data a block
+ * would hold. */
 void kept_empty_state(const mesh_field *fields, void *state);
 
 /* Frees the memory that a state owns, including its block if it has one. */

@@ -116,13 +116,15 @@ static LAYOUT_VECTORS size_t layout_test_groups(const uint8_t *at, size_t count,
 #pragma GCC unroll 8
     for (size_t i = 1; i < 8; i++) {
         offsets[i] = i * stride;
-        __asm__("" : "+r"(offsets[i])); /* or else the compiler computes each address from the one before */
+        /* Without this barrier, the compiler would compute each address from the previous one. */
+        __asm__("" : "+r"(offsets[i]));
     }
     for (; left >= LAYOUT_GROUP; left -= LAYOUT_GROUP) {
         layout_words most = last;
 #pragma GCC unroll 4
         for (size_t round = 0; round < LAYOUT_GROUP / 8; round++, at += 8 * stride) {
-            __asm__("" : "+r"(at)); /* or else the compiler wants a register for each offset in the group */
+            /* Without this barrier, the compiler would want a register for each offset in the group. */
+            __asm__("" : "+r"(at));
 #pragma GCC unroll 4
             for (size_t i = 0; i < 8; i += 2) {
                 const layout_words pair = {load_le64(at + offsets[i]), load_le64(at + offsets[i + 1])};

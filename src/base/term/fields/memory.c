@@ -45,7 +45,7 @@ static bool fields_release_value(struct fields_visitor *v, const mesh_field *row
         return false;
     }
     r->values[r->count] = *(const void **)at;
-    r->count += r->values[r->count] != NULL; /* so that an empty struct takes no lock */
+    r->count += r->values[r->count] != NULL; /* NULL is not counted, so that an empty struct takes no lock */
     if (r->count == FIELDS_RELEASE_BATCH) {
         r->count = 0;
         pieces_release(r->values, FIELDS_RELEASE_BATCH);
@@ -86,8 +86,9 @@ static void fields_adopt(struct fields_list *list, struct fields_header *header,
     list->pushes = 0;
 }
 
-/* Gives a list new memory, unless it is empty and on a plain thread, which would never free the old. The old memory
- * stays valid, since a copy of the list may still use it. is_own: it is the list's own, and has room unless full. */
+/* Gives a list new memory for an append. The old memory stays valid, since a copy of the list may still use it. An
+ * emptied list on a plain thread keeps its memory instead, because that thread would never free it. is_own means that
+ * the current memory was allocated for this list, which may append to it unless it is full. */
 static OFF_PATH void fields_make_room(struct fields_list *list, size_t element_size, bool is_own)
 {
     const size_t wanted = 2 * list->count + 4, size = sizeof(struct fields_header) + wanted * element_size;
@@ -108,8 +109,8 @@ static OFF_PATH void fields_make_room(struct fields_list *list, size_t element_s
         pieces_note_move(old, list->header, is_own);
 }
 
-/* Only the list for which the memory was allocated appends to it, and only its latest version: a variable may be
- * assigned an earlier copy of itself, whose next element another copy already has. */
+/* A list appends in place only if its memory was allocated for it, and it is the latest version of that list. A
+ * variable may have been assigned an earlier copy of itself, and another copy then already uses the next element. */
 void *mesh_list_append(void *any_list, size_t element_size)
 {
     struct fields_list *list = any_list;
@@ -118,7 +119,8 @@ void *mesh_list_append(void *any_list, size_t element_size)
     const bool is_own = capacity > 0 && list->pushes == header->pushes;
     if (is_own && list->count == 0 && header->is_vacant) {
         header->is_vacant = false;
-    } else if (!is_own || list->count - 1 >= capacity - 1) { /* also if the list is empty */
+    } else if (!is_own || list->count - 1 >= capacity - 1) {
+        /* The list is full or empty, or the memory is not its own. */
         fields_make_room(list, element_size, is_own);
         header = (struct fields_header *)list->header;
     }
@@ -134,7 +136,8 @@ struct fields_column {
     size_t count, stride;
 };
 
-enum { FIELDS_VISIT_BATCH = 64 }; /* the elements whose members are visited together, and so stay in the cache */
+/* The number of elements whose members are visited together, so that they stay in the CPU's cache. */
+enum { FIELDS_VISIT_BATCH = 64 };
 
 static void fields_visit_members(const mesh_field *fields, struct fields_column structs, struct fields_visitor *v);
 
@@ -156,7 +159,8 @@ static void fields_visit_column(const mesh_field *row, struct fields_column c, s
     }
 }
 
-/* Visits one member in all the structs before the next, so that it interprets their table only once. */
+/* Visits the members of several structs, one member in all of them before the next. So their table is interpreted only
+ * once. */
 static void fields_visit_members(const mesh_field *fields, struct fields_column structs, struct fields_visitor *v)
 {
     const char *outer = v->member;
@@ -253,7 +257,7 @@ static bool fields_move_temporary(struct fields_visitor *v, const mesh_field *ro
     return moves && fields_move(v, row, at);
 }
 
-/* Only the walk of a state gets here, and it has no other use for the visitor's function. */
+/* Only the walk in kept.c calls this. That walk does not use the visitor's function, so it can be overwritten here. */
 OFF_PATH void fields_move_unsaved(struct fields_mover *m, const mesh_field *row, void *at)
 {
     m->visitor.visit = fields_move_temporary;
@@ -270,7 +274,7 @@ static struct fields_mover fields_mover_to(uint8_t *memory, size_t size)
                                  .empty = ""};
 }
 
-/* No kind before MESH_FIELD_STRUCT_ is copied. */
+/* Copies the data that a value of any kind points to. The kinds before MESH_FIELD_STRUCT_ have no such data. */
 static void fields_move_any(const mesh_field *row, void *at, struct fields_mover *m)
 {
     if (row->kind >= MESH_FIELD_STRUCT_)

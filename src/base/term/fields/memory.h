@@ -13,7 +13,8 @@
 /* Replaces each value that a struct or a list points to with a copy that it owns. Aborts if out of memory. */
 void fields_own(const mesh_field *fields, void *object, struct pieces_place place);
 
-/* Frees the values that a struct owns, without clearing its members. With a scope, they end with that instead. */
+/* Frees the values that a struct owns, without clearing its members. If a scope is given (pieces.h), they are freed
+ * only when it ends. */
 void fields_release_owned(const mesh_field *fields, void *object, struct list *scope);
 
 /* ---- Walking the pointers of a value ---- */

@@ -15,7 +15,7 @@ struct fields_header {
     _Alignas(FIELDS_ALIGN) const struct fields_list *owner;
     uint32_t capacity : 31;
     uint32_t is_vacant : 1; /* a handler has ended with the list empty, so no copy of it uses these elements */
-    uint32_t pushes;        /* since the elements were allocated; it wraps around */
+    uint32_t pushes;        /* the number of appends since the elements were allocated; it wraps around */
 };
 
 /* Returns the capacity of a list, or 0 unless the library allocated its elements for this same list. The check is
@@ -36,9 +36,10 @@ struct fields_mover {
     mesh_bytes lists;              /* the memory of the lists that were copied earlier, and need no new copy */
     mesh_bytes dead;
     const char *dangling;
-    const char *empty;            /* the value of an empty string */
-    size_t spare_bytes;           /* a list keeps its capacity up to this size */
-    struct pieces_series *pieces; /* if set, each value becomes a piece, instead of a part of the free range */
+    const char *empty;  /* the text to which empty strings are made to point */
+    size_t spare_bytes; /* a list keeps its capacity up to this size */
+    /* If set, each value is allocated as a piece (pieces.h), and not from the free range. */
+    struct pieces_series *pieces;
 };
 
 /* Whether a list has elements, and they are in the memory that needs no new copy. */
@@ -102,7 +103,7 @@ static ON_PATH void fields_move_value(struct fields_mover *m, const mesh_field *
         memcpy(at, &value, sizeof(mesh_bytes));
 }
 
-/* Copies what an unsaved member points to, if that ends with the handler. */
+/* Copies the data that an unsaved member points to, if that memory ends with the handler. */
 void fields_move_unsaved(struct fields_mover *m, const mesh_field *row, void *at);
 
 #endif

@@ -25,28 +25,33 @@ enum {
 };
 
 struct piece {
-    struct hash_node hashed; /* must be first; it has the hash of the address */
-    struct list link;        /* in a scope, in the queue of abandoned pieces, or in no list */
-    void *value;             /* the address; NULL while only a struct has it, so that a leak checker finds a leak */
-    uintptr_t hidden;        /* the complement of the address */
+    struct hash_node hashed; /* the node in the table, with the hash of the piece's address; must be the first field */
+    struct list link;        /* the link in a scope or in the queue of abandoned pieces, if the piece is in either */
+    /* The piece's address. It is NULL while only a struct refers to the piece, so that a leak checker can find a
+     * leak. */
+    void *value;
+    uintptr_t hidden; /* the bitwise complement of the address, which hides it from a leak checker */
     size_t size;
     struct pieces_batch *batch;
-    uintptr_t owner, root; /* the complements of these addresses of its place */
-    uint64_t serial;       /* tells the piece from a later one at the same address */
+    uintptr_t owner, root; /* the bitwise complements of the owner and the root of the piece's place */
+    uint64_t serial;       /* distinguishes the piece from a later one at the same address */
     struct piece *earlier; /* the list's previous memory, which has left the table and ends with this piece */
     struct {
-        uint64_t hash, serial; /* the piece from which a copy of a list has taken its elements; serial 0: none */
+        /* The piece from which a copy of a list has taken its elements; serial is 0 if there is none. */
+        uint64_t hash, serial;
     } source;
     bool is_local, is_left, is_abandoned;
-    uint8_t copies; /* how many lists have it as their source, counted up to 2 */
+    uint8_t copies; /* the number of lists that have this piece as their source, counted only up to 2 */
 };
 
-/* The values are in an allocation of their own, to which a batch has no plain pointer either. */
+/* A batch of pieces. Their values lie in a separate allocation, whose address is hidden like that of a piece. */
 struct pieces_batch {
-    _Atomic size_t live; /* each decrement releases and acquires, so all uses of the pieces precede the free */
+    /* The number of pieces that are not freed yet. Each decrement has release and acquire order, so all uses of the
+     * pieces precede the free. */
+    _Atomic size_t live;
     size_t count, capacity;
-    size_t used, size; /* of the values, in bytes */
-    uintptr_t hidden;  /* the complement of their address */
+    size_t used, size; /* the used and the total bytes of the values' allocation */
+    uintptr_t hidden;  /* the bitwise complement of that allocation's address */
     struct piece pieces[];
 };
 
@@ -54,9 +59,10 @@ static struct {
     struct spin lock; /* a leaf lock, which guards these fields, all pieces in the table, and all scopes */
     struct hash_table table;
     uint64_t serial;
-    struct list abandoned; /* oldest first */
+    struct list abandoned; /* the queue of abandoned pieces, oldest first */
     size_t abandoned_bytes;
-    _Atomic size_t left_bytes; /* relaxed, since it is read without the lock only for a warning */
+    /* The result of pieces_measure_left. It is relaxed, since it is read without the lock only for a warning. */
+    _Atomic size_t left_bytes;
 } pieces_all = {.abandoned = {&pieces_all.abandoned, &pieces_all.abandoned}};
 
 /* ---- With the lock held ---- */
@@ -76,7 +82,7 @@ static size_t pieces_cost(const struct piece *piece)
     return sizeof *piece + piece->size;
 }
 
-/* Takes a piece out of its list, and out of the sums of left and abandoned bytes. */
+/* Removes a piece from its list, and subtracts it from the totals of left and abandoned bytes. */
 static ON_PATH void pieces_unlink(struct piece *piece)
 {
     if (__builtin_expect(piece->is_left, 0))
@@ -88,7 +94,7 @@ static ON_PATH void pieces_unlink(struct piece *piece)
     list_remove(&piece->link);
 }
 
-/* Appends a piece that is in no list to this one, unless that is NULL. */
+/* Appends a piece that is in no list to `list`, unless that is NULL. */
 static ON_PATH void pieces_link(struct piece *piece, struct list *list)
 {
     if (list == NULL)
@@ -97,7 +103,7 @@ static ON_PATH void pieces_link(struct piece *piece, struct list *list)
     list_append(list, &piece->link);
 }
 
-/* Moves a piece to the end of a list, or out of any if that is NULL. */
+/* Moves a piece to the end of `list`. If that is NULL, it only removes the piece from its current list. */
 static void pieces_relink(struct piece *piece, struct list *list)
 {
     pieces_unlink(piece);
@@ -106,7 +112,8 @@ static void pieces_relink(struct piece *piece, struct list *list)
     pieces_link(piece, list);
 }
 
-/* Takes a piece out of the table. A source that several lists have copied is evidently in use, and is not abandoned. */
+/* Removes a piece from the table, and abandons its source. A source that several lists have copied is evidently in use,
+ * and is not abandoned. */
 static ON_PATH void pieces_remove(struct piece *piece)
 {
     struct piece *source = piece->source.serial != 0 ? pieces_find(piece->source.hash) : NULL;
@@ -116,7 +123,8 @@ static ON_PATH void pieces_remove(struct piece *piece)
     hash_table_remove(&pieces_all.table, &piece->hashed);
 }
 
-/* Removes a piece, and returns it at the front of `chain`, which `earlier` links. */
+/* Removes a piece from the table, and prepends it to `chain`, a list to be freed that is linked through `earlier`.
+ * Returns the new chain. */
 static ON_PATH struct piece *pieces_collect(struct piece *piece, struct piece *chain)
 {
     struct piece *last = piece;
@@ -127,7 +135,7 @@ static ON_PATH struct piece *pieces_collect(struct piece *piece, struct piece *c
     return piece;
 }
 
-/* Collects the abandoned pieces that enough newer ones follow. */
+/* Adds to `chain` each abandoned piece after which more than PIECES_ABANDONED_BYTES have been abandoned. */
 static struct piece *pieces_collect_expired(struct piece *chain)
 {
     for (struct piece *oldest; (oldest = pieces_first(&pieces_all.abandoned)) != NULL &&
@@ -152,7 +160,7 @@ void pieces_free(struct piece *piece)
     }
 }
 
-/* Returns a batch for so many pieces of this size. */
+/* Allocates a batch with room for `capacity` pieces of this size. */
 static struct pieces_batch *pieces_create_batch(size_t capacity, size_t size)
 {
     struct pieces_batch *batch = must_malloc(sizeof *batch + capacity * sizeof *batch->pieces);
@@ -295,7 +303,8 @@ static bool pieces_has_address(const struct piece *piece, const void *address)
     return piece != NULL;
 }
 
-/* Searches the latest `most` pieces of a scope, and makes the one that it finds the latest. The lock is held. */
+/* Searches the latest `most` pieces of a scope for one that contains an address, and moves it to the scope's end, where
+ * the next search begins. The caller holds the lock. */
 static const struct piece *pieces_search(struct list *scope, const void *address, size_t most)
 {
     for (struct list *at = scope->prev; at != scope && most > 0; at = at->prev, most--) {
@@ -308,7 +317,7 @@ static const struct piece *pieces_search(struct list *scope, const void *address
     return NULL;
 }
 
-/* pieces_find_root, with the lock held. */
+/* Does the work of pieces_find_root. The caller holds the lock. */
 static bool pieces_take_root(struct pieces_place *place)
 {
     const struct piece *outer = place->scope != NULL ? pieces_search(place->scope, place->root, PIECES_RECENT) : NULL;

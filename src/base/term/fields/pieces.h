@@ -3,8 +3,8 @@
  * that it can end with the task, or with the handler that awaits it. It does so only if its struct is known to end then
  * too. Nobody can tell when a struct from malloc ends, so the scope *leaves* the piece to such a struct.
  *
- * A table has all pieces, because a member may also point elsewhere, such as to a literal. Any thread may call these
- * functions. They abort without memory. */
+ * A hash table records all pieces, because a member may also point elsewhere, such as to a literal. Any thread may call
+ * these functions. They abort if memory is exhausted. */
 #ifndef BASE_TERM_FIELDS_PIECES_H
 #define BASE_TERM_FIELDS_PIECES_H
 
@@ -18,12 +18,12 @@
 struct piece;
 struct pieces_batch;
 
-/* Says who, besides a struct, frees the pieces of that struct. */
+/* The place of a struct that owns pieces, which says who else may free them. */
 struct pieces_place {
     struct list *scope; /* the pieces of a task, which only the functions below may touch; NULL outside a task */
-    const void *owner;  /* the struct */
+    const void *owner;  /* the struct that owns the pieces */
     const void *root;   /* the owner, or the outermost struct whose lists contain it */
-    bool is_local;      /* the root ends with the scope */
+    bool is_local;      /* the root's lifetime ends with the scope */
 };
 
 /* Says whether an address lies in memory that ends with a scope, other than a piece. It must take no lock. */
@@ -35,7 +35,7 @@ void *pieces_allocate(size_t size, struct pieces_place place);
  * pieces_end_series. */
 struct pieces_series {
     struct pieces_place place;
-    struct pieces_batch *open; /* NULL at first */
+    struct pieces_batch *open; /* the batch from which the next pieces are cut; NULL at first */
 };
 
 void *pieces_allocate_next(struct pieces_series *series, size_t size);
@@ -46,23 +46,24 @@ void pieces_end_series(struct pieces_series *series);
  * copy, and its original may be alive or not: freeing `value` then only abandons `old`. */
 void pieces_note_move(const void *old, const void *value, bool owned_old);
 
-/* Takes the piece at an address out of the table and its scope, or returns NULL. pieces_free takes either. */
+/* Removes the piece at an address from the table and from its scope, and returns it, or NULL if there is none.
+ * pieces_free accepts either result. */
 struct piece *pieces_take(const void *address);
 void pieces_free(struct piece *piece);
 
-/* Takes and frees the pieces at these addresses, which may be any, with one use of the lock. */
+/* Removes and frees the pieces at these addresses, taking the lock only once. Addresses of no piece are ignored. */
 void pieces_release(const void *const *addresses, size_t count);
 
 /* Makes the piece at an address end with a scope, since its struct no longer points to it. Returns false if there is no
  * piece, or if its owner is outside `owners`: a stale pointer may meet the piece of another struct. */
 bool pieces_give_to(struct list *scope, const void *address, mesh_bytes owners);
 
-/* Marks the pieces of a scope whose roots end with the code that takes the scope over. outer: that code's scope, or
- * NULL. */
+/* Prepares a scope to be taken over by other code: marks as local those of its pieces whose roots end with that code.
+ * `outer` is that code's own scope, or NULL. */
 void pieces_claim(struct list *scope, struct list *outer, pieces_is_local_fn *is_local, const void *context);
 
-/* If the root of a place lies in one of the pieces of its scope that were last made or found, gives the place the root
- * of that piece and returns true. */
+/* Checks whether the root of a place lies in one of its scope's most recently made or found pieces. If so, it gives the
+ * place the root of that piece, and returns true. */
 bool pieces_find_root(struct pieces_place *place);
 
 /* Whether an address lies in a piece of a scope. It takes linear time. */
@@ -76,7 +77,8 @@ size_t pieces_measure(struct list *scope);
  * unless mesh_struct_free comes first. */
 void pieces_end_scope(struct list *scope, bool at_once);
 
-/* Returns the size in bytes of the pieces that scopes have left, and that still exist. It takes no lock. */
+/* Returns the total size in bytes of the pieces that ended scopes have left to their structs, and that are not freed
+ * yet. It takes no lock. */
 size_t pieces_measure_left(void);
 
 #endif

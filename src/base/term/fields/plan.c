@@ -19,7 +19,7 @@
 enum {
     FIELDS_SLOT_BITS = 13,
     FIELDS_MAX_PROBES = 16,
-    FIELDS_MAX_VERSIONS = 4, /* of different tables at one address */
+    FIELDS_MAX_VERSIONS = 4, /* the most plans for different tables at one address */
     FIELDS_POOL_BYTES = 2 << 20,
     FIELDS_IMAGE_BYTES = 1024, /* the largest struct that gets images */
 };
@@ -35,7 +35,8 @@ struct fields_row_copy {
 /* A slot's release store publishes its plan to the acquire loads of the lookups. */
 static _Atomic(const struct fields_plan *) fields_slots[1 << FIELDS_SLOT_BITS];
 
-/* Indexed by whether the table is permanent. `used` only divides the space, so relaxed accesses suffice. */
+/* The two pools of memory for plans, indexed by whether the table is permanent. `used` only divides the space, so
+ * relaxed accesses suffice. */
 static struct fields_pool {
     _Atomic size_t used;
     _Alignas(max_align_t) uint8_t bytes[FIELDS_POOL_BYTES];
@@ -76,7 +77,7 @@ static bool fields_measure_plan(const mesh_field *fields, struct fields_extent *
             return false;
         e->is_permanent = e->is_permanent && fields_is_permanent_row(row, nested);
         if (row->kind == MESH_FIELD_DEFAULT_ && row->size > sizeof(uint64_t))
-            e->image = 0; /* a copy of the row lacks a part of this value */
+            e->image = 0; /* no images, since a row's copy holds only the first bytes of this default */
         if (nested != NULL && nested->blank == NULL && !fields_is_list(row))
             e->image = 0;
         if (!fields_is_member(row))
@@ -166,8 +167,8 @@ static void fields_add_steps(struct fields_plan *plan, uint8_t **text)
     }
     plan->is_sound &= plan->rest == NULL;
     plan->names_module = fields_count_named(plan->table, mesh_str("__struct__")) > 0;
-    plan->steps[plan->count] =
-        (struct fields_step){.tail = 1, .key_len = 3, .op = FIELDS_OP_END}; /* no key is shorter */
+    /* The final step gets the length of the shortest key, which is three bytes. */
+    plan->steps[plan->count] = (struct fields_step){.tail = 1, .key_len = 3, .op = FIELDS_OP_END};
     uint32_t room = CHUNK_BYTES;
     for (struct fields_step *s = plan->steps + plan->count; s-- > plan->steps;) {
         s->room = room;
@@ -193,7 +194,8 @@ static void fields_copy_rows(const mesh_field *row, struct fields_row_copy *copy
     copy->row = *row;
 }
 
-/* The general code makes both images, so they follow its rules. `blank` is zeroed memory for two structs. */
+/* Makes the plan's two images with the general code, so that they follow its rules. `blank` is zeroed memory for two
+ * structs. */
 static void fields_make_images(struct fields_plan *plan, uint8_t *blank)
 {
     uint8_t *unlisted = memset(blank + plan->size, UINT8_MAX, plan->size);
@@ -240,7 +242,8 @@ static const struct fields_plan *fields_compile(const mesh_field *fields)
 
 /* ---- Finding ---- */
 
-/* Compares all that a plan and fields_check depend on. A table on the stack has any bytes in its padding. */
+/* Whether two rows agree in all fields that a plan and fields_check depend on. They are compared one by one, because a
+ * table on the stack may have any bytes in its padding. */
 static bool fields_is_same_row(const mesh_field *a, const mesh_field *b)
 {
     return a->kind == b->kind && a->name == b->name && a->count_size == b->count_size &&

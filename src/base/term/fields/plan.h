@@ -23,7 +23,7 @@
     X(FIELDS_OP_U32, uint32_t)                                                                                         \
     X(FIELDS_OP_U64, uint64_t)
 
-/* Likewise for all values whose terms have a bounded size. */
+/* The same list, for all types whose terms have a bounded size. */
 #define FIELDS_BOUNDED_OPS(X)                                                                                          \
     FIELDS_INTEGER_OPS(X) X(FIELDS_OP_FLOAT, float) X(FIELDS_OP_DOUBLE, double) X(FIELDS_OP_BOOL, bool)
 
@@ -37,20 +37,21 @@ enum fields_op {
     FIELDS_OP_OTHER, /* a scalar that is left to the general code */
     FIELDS_OP_STRUCT,
     FIELDS_OP_ARRAY,
-    FIELDS_OP_END, /* of the step that follows the last member */
+    FIELDS_OP_END, /* the operation of the final step, which follows the last member */
 };
 
 enum { FIELDS_BOUNDED_BYTES = 14 }; /* the space that the writer needs for a number or a bool */
 
 /* The plan of one member. */
 struct fields_step {
-    uint64_t tail, tail_mask; /* the eight bytes that end with the key, and the bits of them that belong to it */
-    const uint8_t *key;       /* the atom under which the member is written, followed by a chunk of padding */
+    /* The eight bytes that end at the encoded key's end, and a mask of those that belong to the key. */
+    uint64_t tail, tail_mask;
+    const uint8_t *key; /* the atom under which the member is written, followed by a chunk of padding */
     uint32_t key_len;
     uint32_t offset;
-    uint32_t room;       /* the space for all later steps, without the contents of strings, arrays and structs */
-    uint8_t op, element; /* enum fields_op: of the member, and of one value or element */
-    uint8_t index;       /* of its row */
+    uint32_t room; /* the output space that all later steps need, without the contents of strings, arrays and structs */
+    uint8_t op, element; /* the enum fields_op of the whole member, and that of one value or element */
+    uint8_t index;       /* the index of the member's row in the table */
     bool is_readable;    /* the key is ASCII, and names no other row. Otherwise `tail` matches nothing */
     const mesh_field *row;
     const struct fields_plan *nested;
@@ -59,27 +60,31 @@ struct fields_step {
 struct fields_plan {
     const mesh_field *table;
     const struct fields_row_copy *copies; /* the rows as they were compiled; NULL if the table cannot change */
-    const uint8_t *blank, *unlisted;  /* the images for fields_plan_reset; NULL if the struct is large or owns memory */
+    /* The struct's images for fields_plan_reset: one with the defaults, and a mask of the bytes that the table does not
+     * list. They are NULL if the struct is large or owns memory. */
+    const uint8_t *blank, *unlisted;
     const mesh_field *rest;           /* the MESH_REST row, or NULL */
     _Atomic(const void *) json_types; /* a cache for node/api/http/json.c, which only a constant plan may have */
-    uint32_t size;                    /* of the struct */
-    uint32_t room;                    /* the space for the map's header and all steps */
-    uint32_t count;                   /* of the steps, which an unreadable FIELDS_OP_END follows */
-    uint8_t pointers;                 /* the result of fields_pointers */
-    bool is_bare;                     /* see fields_is_bare; the only step's key is not written */
-    bool is_sound;                    /* the term is valid whatever the struct holds */
-    bool is_constant;                 /* the tables and all their names are permanent */
-    bool converts;                    /* this table or a nested one has a MESH_CONVERT */
-    bool names_module;                /* a row has the name __struct__ */
+    uint32_t size;                    /* the size of the struct */
+    uint32_t room;                    /* the output space that the map's header and all steps need */
+    uint32_t count;    /* the number of steps, not counting the final FIELDS_OP_END, which matches no key */
+    uint8_t pointers;  /* the result of fields_pointers */
+    bool is_bare;      /* see fields_is_bare; the only step's key is not written */
+    bool is_sound;     /* the written term is valid, whatever the struct holds */
+    bool is_constant;  /* the tables and all their names are permanent */
+    bool converts;     /* this table or a nested one has a MESH_CONVERT */
+    bool names_module; /* a row has the name __struct__ */
     struct fields_step steps[];
 };
 
-/* Returns the plan of a table, which the first use compiles. The table need not be checked, and is valid if it has a
- * plan. Returns NULL for an invalid table, a key that is empty or no short atom, or once the memory for plans is used
- * up. The result describes the table only as long as that stays unchanged. It takes no lock and allocates nothing. */
+/* Returns the plan of a table, which is compiled at its first use. The table need not have been checked, since only a
+ * valid one gets a plan. Returns NULL for an invalid table, for a key that is empty or not a short atom, or once the
+ * memory for plans is used up. The result describes the table only as long as that stays unchanged. It takes no lock
+ * and allocates nothing. */
 const struct fields_plan *fields_plan_of(const mesh_field *fields);
 
-/* Returns zeroed memory that is never freed, for data that belongs to a constant plan. NULL if there is no more. */
+/* Returns zeroed memory that is never freed, for data that belongs to a constant plan. Returns NULL if the memory for
+ * plans is used up. */
 void *fields_plan_allocate(size_t size);
 
 /* Returns the operation for one value of a member, a parameter or a result. */
@@ -122,7 +127,7 @@ static ON_PATH void fields_plan_reset(const struct fields_plan *plan, void *to, 
 /* Whether the term of `len` bytes that a plan, which may be NULL, has written needs no validation. */
 static inline bool fields_plan_is_sound(const struct fields_plan *plan, size_t len)
 {
-    return plan != NULL && plan->is_sound && len <= MESH_TERM_MAX_ELEMENTS; /* the bytes bound the elements */
+    return plan != NULL && plan->is_sound && len <= MESH_TERM_MAX_ELEMENTS; /* a term has no more elements than bytes */
 }
 
 /* Appends a struct like fields_write. Returns false, with the content of `out` unchanged, for any kind of error. */
@@ -154,7 +159,8 @@ static inline uint32_t fields_max_count(const mesh_field *row, const char *first
     return !fields_is_list(row) ? row->capacity : first != NULL ? MESH_BUF_MAX_BYTES : 0;
 }
 
-/* Parts of the general writer: one value of a row, and the pairs of the map `rest`, which it adds to *pairs. */
+/* These are parts of the general writer. fields_write_one writes one value of a row. fields_write_rest writes the pairs
+ * of the map `rest`, and adds their number to *pairs. */
 int fields_write_one(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault);
 int fields_write_rest(mesh_term rest, uint32_t *pairs, mesh_buf *out, struct fields_fault *fault);
 

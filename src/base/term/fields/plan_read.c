@@ -17,7 +17,7 @@
 #include "base/util/bytes.h"
 #include "base/util/minmax.h"
 
-enum { FIELDS_HEADER_BYTES = 5 }; /* of a binary, a list or a map */
+enum { FIELDS_HEADER_BYTES = 5 }; /* the size of the header of a binary, a list or a map */
 
 /* ---- Scalars ---- */
 
@@ -57,7 +57,7 @@ static ON_PATH const uint8_t *fields_take_double(const uint8_t *p, const uint8_t
     return p;
 }
 
-/* Reads the bytes of an atom in any encoding, or of a binary. Only ASCII means the same in all of them. */
+/* Reads the bytes of an atom in any encoding, or of a binary. Only ASCII text means the same in all those encodings. */
 static ON_PATH const uint8_t *fields_take_name(const uint8_t *p, const uint8_t *end, mesh_bytes *name)
 {
     const ptrdiff_t left = end - p;
@@ -103,7 +103,7 @@ static ON_PATH const uint8_t *fields_take_bounded(enum fields_op op, const uint8
         __builtin_memcpy(at, &(type){(type)whole}, sizeof(type));                                                      \
         return p;
         FIELDS_INTEGER_OPS(FIELDS_TAKE_INTEGER)
-    case FIELDS_OP_FLOAT: /* only the sources of typed methods always allow rounding */
+    case FIELDS_OP_FLOAT: /* a value that needs rounding is accepted here only in a typed method's term */
         if ((p = fields_take_double(p, end, &real)) == NULL || isinf((float)real) ||
             (islessgreater((double)(float)real, real) && !fields_is_typed(in)))
             return NULL;
@@ -118,7 +118,8 @@ static ON_PATH const uint8_t *fields_take_bounded(enum fields_op op, const uint8
     }
 }
 
-/* Reads a const char * that is shorter than two chunks, without a call. The term and the arena must extend so far. */
+/* Reads a const char * that is shorter than two chunks, without a function call. It applies only if the term and the
+ * arena both have that many bytes left. */
 static ON_PATH const uint8_t *fields_take_short_text(const uint8_t *p, const uint8_t *end, char *at,
                                                      struct fields_input *in)
 {
@@ -171,7 +172,7 @@ static OFF_PATH const uint8_t *fields_take_string(enum fields_op op, const mesh_
     return p + len;
 }
 
-/* Returns the length of the ASCII text with which both begin. `text` ends with a NUL. */
+/* Returns the length of the common ASCII prefix of `name` and `text`. `text` ends with a NUL. */
 static ON_PATH size_t fields_common_len(mesh_bytes name, const char *text)
 {
     size_t i = 0;
@@ -186,7 +187,8 @@ static OFF_PATH const uint8_t *fields_take_enum(const mesh_field *row, const uin
     mesh_bytes name;
     if ((p = fields_take_name(p, end, &name)) == NULL)
         return NULL;
-    for (uint32_t i = 0; i < row->name_count && i <= UINT8_MAX; i++) { /* these values fit every member */
+    /* Values up to UINT8_MAX fit a member of any size. */
+    for (uint32_t i = 0; i < row->name_count && i <= UINT8_MAX; i++) {
         if (names[i] != NULL && fields_common_len(name, names[i]) == name.len && names[i][name.len] == '\0') {
             fields_store(at, row->size, i);
             return p;
@@ -195,7 +197,7 @@ static OFF_PATH const uint8_t *fields_take_enum(const mesh_field *row, const uin
     return NULL;
 }
 
-/* Reads a scalar that needs no call. */
+/* Reads a scalar that can be read without a function call. */
 static ON_PATH const uint8_t *fields_take_simple(enum fields_op op, const uint8_t *p, const uint8_t *end, char *at,
                                                  struct fields_input *in)
 {
@@ -219,7 +221,7 @@ static ON_PATH const uint8_t *fields_take_simple(enum fields_op op, const uint8_
     }
 }
 
-/* Reads a scalar that fields_take_simple has left. */
+/* Reads a scalar that fields_take_simple could not read. */
 static ON_PATH const uint8_t *fields_take_other(enum fields_op op, const mesh_field *row, const uint8_t *p,
                                                 const uint8_t *end, char *at, struct fields_input *in)
 {
@@ -376,12 +378,12 @@ struct fields_run {
     const struct fields_plan *plan;
     struct fields_input *in;
     const uint8_t *end;
-    size_t size; /* of each; a table that names no member does not know it */
-    size_t left; /* structs, including the current one, to which the rest refers */
+    size_t size; /* the size of each struct, which a table that names no member cannot tell */
+    size_t left; /* the number of structs left, including the current one, which the fields below describe */
     char *object;
-    const uint8_t *header;          /* of its map */
-    const struct fields_step *stop; /* the step before which that map would end */
-    ptrdiff_t least;                /* the bytes that a map of its size needs; PTRDIFF_MAX if it has extra pairs */
+    const uint8_t *header;          /* the header of the current struct's map */
+    const struct fields_step *stop; /* the step at which that map ends, if its keys are in order */
+    ptrdiff_t least; /* the fewest bytes that a map with as many pairs takes; PTRDIFF_MAX if it has extra pairs */
 };
 
 /* A member, and the position of its key. */
@@ -390,8 +392,8 @@ struct fields_place {
     const uint8_t *key;
 };
 
-/* Reads members in their order, also of the next structs, up to the first that needs a call. Without calls, all stays
- * in registers. */
+/* Reads members in the order of the plan, and continues into the following structs. It stops at the first member that
+ * needs a function call; without calls, all variables stay in registers. */
 static OFF_PATH PATH_ENTRY struct fields_place fields_take_members(struct fields_place from, struct fields_run *run)
 {
     const struct fields_step *s = from.step;

@@ -22,7 +22,7 @@ int fields_plan_read(const struct fields_plan *plan, void *object, mesh_reader *
 int fields_plan_read_structs(const struct fields_plan *plan, void *first, size_t size, size_t count, mesh_reader *r,
                              struct fields_input *in, struct fields_fault *fault);
 
-/* Reads pairs in any order, until one is unusual or *left, which it lowers, is 0. */
+/* Reads a map's pairs in any order, and decrements *left for each. Stops when *left is 0, or at an unusual pair. */
 int fields_plan_read_pairs(struct fields_map *map, mesh_reader *r, uint32_t *left, struct fields_fault *fault);
 
 /* Reads up to `count` adjacent scalars, until one is unusual. Returns how many it has read. */

@@ -13,7 +13,8 @@
 #include "base/util/bytes.h"
 #include "base/util/minmax.h"
 
-enum { FIELDS_BATCH = 256 }; /* the numbers of an array for which space is reserved at once */
+/* The most elements of an array of numbers for which space is reserved at once. */
+enum { FIELDS_BATCH = 256 };
 
 _Static_assert(FIELDS_BOUNDED_BYTES >= WIRE_INT_MAX && FIELDS_BOUNDED_BYTES >= (int)NONFINITE_TERM_BYTES,
                "the space holds every number");
@@ -136,7 +137,7 @@ static ON_PATH uint8_t *fields_put_batch(enum fields_op op, const char *at, cons
     }
 }
 
-/* The final [] fits, since each step's room includes CHUNK_BYTES. */
+/* Writes an array as a list. Its final [] needs no space of its own, since each step's room includes CHUNK_BYTES. */
 static OFF_PATH uint8_t *fields_put_array(const struct fields_step *s, const char *object, uint8_t *to, mesh_buf *out)
 {
     uint64_t count;

@@ -99,7 +99,7 @@ __attribute__((noinline, cold)) static int fields_refuse(const struct fields_inp
     return fields_fail(fault, MESH_ENOMATCH, "%s %s", text, fields_show(in, r, shown, sizeof shown));
 }
 
-/* Likewise for a map's key. An atom is a name, and so is always shown. */
+/* Like fields_refuse, for a map's key. A key that is an atom is a name, and so is always shown. */
 __attribute__((noinline, cold)) static int fields_refuse_key(const struct fields_input *in, struct fields_fault *fault,
                                                              const char *text, mesh_reader r)
 {
@@ -408,7 +408,8 @@ static int fields_open_fixed(const struct fields_owner *owner, const mesh_field 
     return fields_fail(fault, MESH_ENOMATCH, "expected %" PRIu32 " elements, got %" PRIu32, row->capacity, count);
 }
 
-/* Gives zeroed elements their defaults. They own no memory, so that cannot fail, and the first can be copied. */
+/* Gives zeroed elements their defaults. They own no memory, so that cannot fail, and the first element can be copied to
+ * the others. */
 static void fields_preset_elements(const struct fields_plan *plan, const mesh_field *row, char *items, size_t size)
 {
     if (plan != NULL && plan->blank != NULL)

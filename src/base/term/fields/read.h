@@ -36,7 +36,8 @@ static inline bool fields_is_typed(const struct fields_input *in)
 
 /* ---- read.c ---- */
 
-/* Reads a struct that has its defaults. plan may be NULL. rest: as in fields_map, unless the table has a MESH_REST. */
+/* Reads a term into a struct that already has its defaults. plan may be NULL. `rest` receives the unknown fields as in
+ * struct fields_map, unless the table has a MESH_REST. */
 int fields_read_struct(const struct fields_plan *plan, const mesh_field *fields, void *object, mesh_reader *r,
                        mesh_term *rest, struct fields_input *in, struct fields_fault *fault);
 

@@ -7,8 +7,8 @@
 #include "base/term/fields/plan_read.h"
 #include "base/util/bytes.h"
 
-/* Makes a copy whose listed members have their defaults. A conversion gets the copy, and may push to its lists, whose
- * memory would end early if it were on the stack. */
+/* Makes a copy of the struct in which the listed members have their defaults. The copy is not put on the stack if the
+ * table has a conversion: that gets the copy, and may push to its lists, whose memory would then end too early. */
 static int fields_begin_copy(const mesh_arg *value, union fields_space *space, struct fields_staged *staged)
 {
     const mesh_field *fields = value->as.object.fields;

@@ -202,8 +202,8 @@ int fields_omit(mesh_buf *out, size_t header, uint32_t pairs, int error)
     return MESH_OK;
 }
 
-/* Makes the count of an array valid. It becomes 0 if it has fallen below that, or if it counts elements with pointers,
- * whose targets are not kept while the count is invalid. */
+/* Makes the count of an array valid. A count that is too large is lowered to the capacity. It becomes 0 instead if it
+ * has fallen below 0, or if the elements have pointers, whose targets are not kept while the count is invalid. */
 static void fields_trim_count(const mesh_field *fields, const mesh_field *array, void *object)
 {
     const uint64_t count = fields_count(array, object);

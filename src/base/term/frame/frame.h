@@ -48,17 +48,18 @@ struct block;
 
 enum frame_tag {
     FRAME_TAG_MESSAGE = 1, /* a method's arguments. A reply must be a term */
-    FRAME_TAG_RESULT = 2,  /* the result of that type */
+    FRAME_TAG_RESULT = 2,  /* the result of a method of the frame's type */
     FRAME_TAG_CALL = 3,    /* a method's arguments, from a caller that also accepts FRAME_TAG_RESULT as the reply */
 };
 
 enum {
     FRAME_HEAD_BYTES = 4,
-    FRAME_TYPES_MAX = 4096,                 /* in a program. Further methods use terms */
+    FRAME_TYPES_MAX = 4096,                 /* the most types in a program; further methods use terms */
     FRAME_NUMBER_MAX = 2 * FRAME_TYPES_MAX, /* types have scattered numbers from 1 to this */
     FRAME_SIGNATURE_MAX_BYTES = 4096,
-    FRAME_TYPE_DEPTH = 40,                       /* the deepest nesting in a signature */
-    FRAME_TERM_DEPTH = MESH_TERM_MAX_DEPTH - 64, /* leaves room for that nesting, and for an envelope */
+    FRAME_TYPE_DEPTH = 40, /* the deepest nesting in a signature */
+    /* The deepest embedded term; it leaves room for a signature's nesting, and for an envelope. */
+    FRAME_TERM_DEPTH = MESH_TERM_MAX_DEPTH - 64,
 };
 
 /* Whether the bytes of a valid term or frame, which may be empty, are a frame. */
@@ -84,7 +85,7 @@ static ON_PATH uint32_t frame_number(mesh_term frame)
  * untrusted, is invalid, or the table or memory is full. */
 uint32_t frame_intern(mesh_bytes signature);
 
-/* Returns the number of a type that exists, or 0. */
+/* Returns the number of a signature's type, or 0 if that type has not been added. */
 uint32_t frame_lookup(mesh_bytes signature);
 
 /* Whether a number, which may be untrusted, is that of a type. */
@@ -100,7 +101,8 @@ mesh_bytes frame_method_name(uint32_t number);
  * must ask this, and otherwise send the term. It takes constant time unless the frame is large. */
 bool frame_fits(mesh_term frame, size_t max_bytes);
 
-/* Whether a frame fits whose term takes at most base + ratio * len bytes (struct frame_part in signature.h). */
+/* Whether a frame of len bytes fits max_bytes, given that its term takes at most base + ratio * len bytes (struct
+ * frame_part in signature.h). */
 static ON_PATH bool frame_bound_fits(uint32_t base, uint32_t ratio, size_t len, size_t max_bytes)
 {
     return base + (uint64_t)ratio * len <= min_u64(max_bytes, MESH_TERM_MAX_ELEMENTS);
@@ -112,14 +114,14 @@ bool frame_surely_fits(uint32_t head, size_t len, size_t max_bytes);
 /* Whether untrusted bytes, which follow a head of an existing type, complete a valid frame that fits max_bytes. */
 bool frame_check(uint32_t head, mesh_bytes values, size_t max_bytes);
 
-/* Whether untrusted bytes are a valid value of the type `t`. */
+/* Whether untrusted bytes are valid as an embedded term, which is the type `t` of a signature. */
 bool frame_may_embed(mesh_bytes term);
 
 /* frame_write_term writes the term of a valid frame, and returns its end. It needs frame_term_room bytes. */
 size_t frame_term_room(mesh_term frame);
 uint8_t *frame_write_term(mesh_term frame, uint8_t *to);
 
-/* Returns a new block that is exactly the term of a valid frame, or NULL without memory. */
+/* Returns a new block that is exactly the term of a valid frame, or NULL if memory is exhausted. */
 struct block *frame_term_block(mesh_term frame);
 
 /* If *value is a frame, replaces it with its term, which becomes the content of `space`. Errors: MESH_ENOMEM. */

@@ -26,38 +26,40 @@ enum native_op_kind {
     NATIVE_TEXT,
     NATIVE_BYTES,
     NATIVE_TERM,
-    NATIVE_FIXED, /* this and the next two are followed by the operations of an element */
+    NATIVE_FIXED, /* this kind and the next two are followed by the operations of one element */
     NATIVE_COUNTED,
     NATIVE_LIST,
 };
 
 struct native_op {
     uint8_t kind;
-    bool is_flat, has_gaps; /* of an element, as in struct native_part */
+    bool is_flat, has_gaps; /* for an array: whether an element is flat, and has gaps, as in struct native_part */
     uint16_t span;          /* the distance to the next operation of this sequence */
-    uint32_t offset, size;  /* of the value in its object; for an array, `size` is that of an element */
-    uint32_t count_offset;  /* of the count of NATIVE_COUNTED */
-    uint32_t fixed_bytes;   /* of an element, as in struct native_part */
+    uint32_t offset, size;  /* the value's offset in its object, and its size; for an array, the size of one element */
+    uint32_t count_offset;  /* for NATIVE_COUNTED: the offset of the array's count */
+    uint32_t fixed_bytes;   /* for an array: the fixed_bytes of one element, as in struct native_part */
     const mesh_field *row;
 };
 
-/* The arguments, whose object begins after their mesh_frame_, or the result. */
+/* One part of a plan: how to copy a method's arguments, or its result. The *object* of the arguments begins after their
+ * mesh_frame_. */
 struct native_part {
-    const struct native_op *ops; /* NULL: no frame has this part */
-    uint32_t size;               /* of the object, up to the end of its last value */
-    uint32_t flat_limit;         /* if flat, the least max_bytes that its frames fit; otherwise UINT32_MAX */
-    uint32_t fixed_bytes;        /* of its values in a frame, without the content of strings, terms and arrays */
-    uint32_t base, ratio;        /* as in struct frame_part (signature.h) */
-    bool is_short;               /* it has only numbers and bools, in 1 to NATIVE_SHORT_BYTES bytes */
-    bool has_gaps;               /* the operations leave some bytes out, which a reader zeroes */
+    const struct native_op *ops; /* the copy operations; NULL if this part is never sent as a frame */
+    uint32_t size;               /* the size of the object, up to the end of its last value */
+    uint32_t flat_limit;         /* for a flat part, the smallest max_bytes that its frames fit; otherwise UINT32_MAX */
+    uint32_t fixed_bytes; /* the size of the values in a frame, without the content of strings, terms and arrays */
+    uint32_t base, ratio; /* the bound on the term's size, as in struct frame_part (signature.h) */
+    bool is_short;        /* the part has only numbers and bools, which take 1 to NATIVE_SHORT_BYTES bytes */
+    bool has_gaps;        /* the operations skip some bytes of the object, which a reader zeroes */
     bool has_lists;
-    bool has_pointers; /* it has strings or terms that are not arrays, or lists */
+    bool has_pointers; /* the part has lists, or strings or terms that are not arrays of chars */
 };
 
 struct native_plan {
-    uint32_t number; /* of its type; 0: the method uses terms */
+    uint32_t number; /* the number of the method's type; 0 if the method uses terms */
     struct native_part arguments, result;
-    const struct native_plan *older; /* links all plans, since one outlasts a plugin that is unloaded */
+    /* The previous plan; all plans are linked, since a plan outlasts a plugin that is unloaded. */
+    const struct native_plan *older;
 };
 
 /* Returns the plan of a method, which it compiles at the first use. The method need not have been checked. */
@@ -107,7 +109,8 @@ static ON_PATH void native_copy(const struct native_op *op, uint8_t *to, const u
     }
 }
 
-/* Copy the values of a short part, which cannot fail. They take its fixed_bytes. */
+/* These copy the values of a short part (is_short) to and from a frame, and cannot fail. The values take the part's
+ * fixed_bytes. */
 static ON_PATH void native_write_short(const struct native_part *part, const uint8_t *object, uint8_t *values)
 {
     for (const struct native_op *op = part->ops; op->kind != NATIVE_END; op++) {
@@ -134,9 +137,9 @@ static ON_PATH void native_read_short(const struct native_part *part, const uint
  * the term instead: the part has no frames, a value is invalid, the frame does not fit, or memory is short. */
 bool native_write(const struct native_part *part, uint32_t head, const void *object, size_t max_bytes, mesh_buf *out);
 
-/* Memory that a writer does not read. */
+/* Ranges of memory that the writer of a frame must not read. */
 struct native_ranges {
-    mesh_bytes dead; /* a string, term or list that points into it makes the writer fail */
+    mesh_bytes dead; /* invalid memory; a string, term or list that points into it makes the writer fail */
 
     /* The first mesh_bytes that fills most of `shared`, with the NUL after it, is not written. Its place in the frame
      * is an *inset*, whose offset and content the writer sets. */
@@ -145,7 +148,7 @@ struct native_ranges {
     mesh_bytes inset_content;
 };
 
-/* Like native_write, with such ranges. */
+/* Like native_write, but does not read the memory that `ranges` describes. */
 bool native_write_around(const struct native_part *part, uint32_t head, const void *object, size_t max_bytes,
                          mesh_buf *out, struct native_ranges *ranges);
 
@@ -154,16 +157,17 @@ bool native_write_around(const struct native_part *part, uint32_t head, const vo
 struct native_memory {
     struct arena **arena;
     bool copies;
-    size_t list_bytes;                    /* allocated so far */
-    const uint8_t *inset, *inset_content; /* NULL unless the frame has an inset */
+    size_t list_bytes;                    /* the bytes allocated for lists so far */
+    const uint8_t *inset, *inset_content; /* the place and the content of the frame's inset; NULL if it has none */
 };
 
-/* Reads a valid frame of the part's type into an object. `memory` may be NULL unless the part has lists or the frame a
- * inset. Returns false, with the object in any state, if the caller must read the term instead: a value does not fit
- * its member, or memory is short. */
+/* Reads a valid frame of the part's type into an object. `memory` may be NULL unless the part has lists or the frame
+ * has an inset. Returns false, with the object in any state, if the caller must read the term instead: a value does not
+ * fit its member, or memory is short. */
 bool native_read(const struct native_part *part, mesh_bytes frame, void *object, struct native_memory *memory);
 
-/* Returns the frame of a method's arguments if it lies in them already, and fits. Otherwise its data is NULL. */
+/* Returns the frame of a method's arguments if they are flat, and thus are a frame already, and if it fits max_bytes.
+ * Otherwise the result's data is NULL. */
 static ON_PATH mesh_term native_find_message(const mesh_frame_ *arguments, size_t max_bytes)
 {
     const struct native_plan *plan = __atomic_load_n(&arguments->method->slot->plan, __ATOMIC_ACQUIRE);
@@ -184,7 +188,8 @@ static ON_PATH bool native_write_arguments(const mesh_frame_ *arguments, size_t 
                           : native_write_around(&plan->arguments, head, arguments + 1, max_bytes, out, ranges);
 }
 
-/* Sets *message to that frame. It lies in `arguments` or in `space`. Returns false as native_write does. */
+/* Sets *message to the frame of a method's arguments, which lies in `arguments` or in `space`. Returns false in the
+ * same cases as native_write. */
 static ON_PATH bool native_write_message(const mesh_frame_ *arguments, size_t max_bytes, mesh_buf *space,
                                          mesh_term *message)
 {

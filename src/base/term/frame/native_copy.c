@@ -102,7 +102,8 @@ static ON_PATH mesh_bytes native_text_of(const void *at, const struct native_ran
     return !native_is_dead(ranges, text) ? (mesh_bytes){text, strlen(text)} : (mesh_bytes){0};
 }
 
-/* Also leaves room for fixed_bytes more. If `leaving` is not NULL, the content becomes its inset. */
+/* Writes a string or a term, and leaves room for fixed_bytes more. If `leaving` is not NULL, the content is not copied,
+ * but recorded there as the frame's inset. */
 static ON_PATH uint8_t *native_put_content(mesh_bytes content, size_t fixed_bytes, struct native_ranges *leaving,
                                            mesh_buf *out, uint8_t *to)
 {
@@ -119,7 +120,8 @@ static ON_PATH uint8_t *native_put_content(mesh_bytes content, size_t fixed_byte
     return to + content.len + 1;
 }
 
-/* There is room for fixed_bytes before each operation, so that only those of a variable size have to make room. */
+/* Writes the values of an object. Room for fixed_bytes is kept before each operation, so that only the values of a
+ * variable size have to reserve space. */
 static ON_PATH uint8_t *native_put_object(const struct native_op *op, size_t fixed_bytes, const uint8_t *object,
                                           struct native_ranges *ranges, mesh_buf *out, uint8_t *to)
 {
@@ -168,7 +170,7 @@ static OFF_PATH uint8_t *native_put_array(const struct native_op *op, const uint
 static ON_PATH bool native_put_frame(const struct native_part *part, uint32_t head, const void *object,
                                      size_t max_bytes, struct native_ranges *ranges, mesh_buf *out)
 {
-    uint8_t *end = native_put_count(out->data, head); /* every buffer has room for that */
+    uint8_t *end = native_put_count(out->data, head); /* every buffer has room for the head */
     end = part->ops != NULL ? native_put_object(part->ops, part->fixed_bytes, object, ranges, out, end) : NULL;
     const size_t len = (uintptr_t)end - (uintptr_t)out->data;
     if (__builtin_expect(end != NULL && (frame_bound_fits(part->base, part->ratio, len, max_bytes) ||
@@ -198,7 +200,8 @@ OFF_PATH PATH_ENTRY bool native_write_around(const struct native_part *part, uin
 static const uint8_t *native_get_array(const struct native_op *op, uint8_t *object, struct native_memory *memory,
                                        const uint8_t *from);
 
-/* Returns the place of the next `size` bytes for the program: `data`, or a copy, or NULL without memory. */
+/* Returns the address at which the program gets the `size` bytes at `data`: `data` itself, or a copy if memory->copies
+ * is set. Returns NULL if memory is exhausted. */
 static ON_PATH const uint8_t *native_keep(const struct native_memory *memory, const uint8_t *data, size_t size)
 {
     if (__builtin_expect(memory == NULL || !memory->copies, 1))

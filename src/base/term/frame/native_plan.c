@@ -28,11 +28,11 @@ struct native_compiler {
 /* The operations of one object, while they are added. */
 struct native_sequence {
     size_t first;
-    size_t last;  /* the index of its latest operation, if it has one */
-    uint32_t end; /* of the latest value */
+    size_t last;  /* the index of the sequence's latest operation, if it has one */
+    uint32_t end; /* the offset at which the latest value ends */
     uint32_t fixed_bytes;
     bool has_gaps;
-    bool has_checks; /* it has more than numbers and bools */
+    bool has_checks; /* the sequence has values other than numbers and bools */
 };
 
 static void native_add_value(struct native_compiler *c, struct native_sequence *s, const mesh_field *row, uint32_t at);
@@ -103,7 +103,7 @@ static void native_add_op(struct native_compiler *c, struct native_sequence *s, 
     }
 }
 
-/* Ends the sequence of an object with this size, and returns whether that is flat. */
+/* Ends the sequence of an object with this size, and returns whether the object is flat. */
 static bool native_end(struct native_compiler *c, struct native_sequence *s, uint32_t size)
 {
     const size_t count = native_op_count(c) - s->first;
@@ -159,7 +159,7 @@ static bool native_shares_count(const mesh_field *fields, const mesh_field *arra
     return false;
 }
 
-/* A renamed member has its oldest name, as in its term. */
+/* Adds the members of a struct. A renamed member gets its oldest name, as in the struct's term. */
 static void native_add_struct(struct native_compiler *c, struct native_sequence *s, const mesh_field *fields,
                               uint32_t at)
 {
@@ -186,7 +186,7 @@ static void native_add_value(struct native_compiler *c, struct native_sequence *
 {
     static const struct {
         uint8_t op;
-        char letters[9]; /* in the signature; a number has one for each size */
+        char letters[9]; /* the kind's letter in a signature; a number has one for each size */
     } kinds[MESH_FIELD_LIST_] = {
         [MESH_FIELD_INT_] = {NATIVE_COPY, "cs!i!!!l"},   [MESH_FIELD_UINT_] = {NATIVE_COPY, "CS!I!!!L"},
         [MESH_FIELD_FLOAT_] = {NATIVE_COPY, "!!!f!!!d"}, [MESH_FIELD_BOOL_] = {NATIVE_BOOL, "?"},
@@ -209,7 +209,7 @@ static void native_add_value(struct native_compiler *c, struct native_sequence *
 
 /* ---- Plans ---- */
 
-/* Ends a part. native_finish completes it. */
+/* Ends the sequence of the arguments or of the result, and returns its part, which native_finish completes later. */
 static struct native_part native_end_part(struct native_compiler *c, struct native_sequence *s, uint32_t size)
 {
     const bool is_flat = native_end(c, s, size), has_lists = c->has_lists, has_pointers = c->has_pointers;
@@ -224,7 +224,8 @@ static struct native_part native_end_part(struct native_compiler *c, struct nati
                                 .has_pointers = has_pointers || has_lists};
 }
 
-/* The padding between two arguments is no gap, since the method gets each by itself. */
+/* Adds a method's arguments. The padding between two of them does not count as a gap, since the method gets each
+ * argument separately. */
 static struct native_part native_add_arguments(struct native_compiler *c, const mesh_typed_method_ *method)
 {
     struct native_sequence s = native_begin(c);
@@ -269,7 +270,8 @@ static void native_classify_copies(const struct native_compiler *c)
     }
 }
 
-/* Returns a new plan, which is one allocation, or NULL. A result that is a bare term is always sent as one. */
+/* Returns a new plan, which is one allocation, or NULL. A result whose type is a bare term is always sent as a term,
+ * and not as a frame. */
 static struct native_plan *native_create(const mesh_typed_method_ *method)
 {
     LOCAL_BUF(signature);
@@ -310,7 +312,8 @@ const struct native_plan *native_compile(const mesh_typed_method_ *method)
     if (plan == NULL)
         return chosen;
     plan->older = atomic_exchange_explicit(&native_newest_plan, plan, memory_order_relaxed);
-    if (native_is_flat(&plan->arguments)) /* relaxed: a sender also reads the plan, which orders the type before it */
+    /* The store is relaxed: a sender also loads the plan, and that load makes the type visible to it. */
+    if (native_is_flat(&plan->arguments))
         __atomic_store_n(&method->slot->head, frame_head(FRAME_TAG_MESSAGE, plan->number), __ATOMIC_RELAXED);
     return plan;
 }

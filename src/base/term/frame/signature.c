@@ -16,9 +16,9 @@
 #include "base/util/minmax.h"
 
 enum {
-    SIGNATURE_STEPS_PER_CHAR = 2, /* "o" adds a step, and the end of its element */
-    SIGNATURE_TEXT_PER_CHAR = 3,  /* "{}" adds the five bytes of a map's header */
-    SIGNATURE_LIST_BYTES = 6,     /* of a list's header and tail */
+    SIGNATURE_STEPS_PER_CHAR = 2, /* the worst case is "o", which adds its own step and the end of its element */
+    SIGNATURE_TEXT_PER_CHAR = 3,  /* the worst case is "{}", which adds the five bytes of a map's header */
+    SIGNATURE_LIST_BYTES = 6,     /* the size of a list's header and tail in a term */
 };
 
 /* Release and acquire order a type's content before its address. The count only bounds the table, and is relaxed. */
@@ -33,10 +33,11 @@ struct signature_parser {
     uint8_t *texts;
     size_t step_count, text_len;
     size_t text_used; /* the bytes of `texts` that belong to a step; the next step gets the rest */
-    uint64_t ratio;   /* the most bytes of a term for each byte of a list's element */
+    uint64_t ratio;   /* the most bytes of the term for each byte that a list's element takes in the frame */
 };
 
-/* The most bytes of a sequence's term, and the least of its frame, without the content of its binaries and lists. */
+/* The size of a sequence of values, without the content of its binaries and lists: at most `term` bytes as a term, and
+ * at least `frame` bytes in a frame. */
 struct signature_cost {
     uint64_t term, frame;
 };
@@ -89,7 +90,8 @@ static bool signature_parse_name(struct signature_parser *p, mesh_bytes *name)
     return true;
 }
 
-/* Whether a name is also at the top level of the text from `at` to that name, which has been parsed. */
+/* Whether a name in a struct or an enum repeats an earlier one. It searches the top level of the parsed text from `at`
+ * up to that name. */
 static bool signature_repeats(const char *at, mesh_bytes name)
 {
     for (unsigned depth = 0; at + 1 < (const char *)name.data; at++) {
@@ -272,7 +274,7 @@ static bool signature_parse(struct signature_parser *p, struct frame_type *type)
     if (!signature_parse_name(p, &type->name) || !signature_take(p, '('))
         return false;
     if (signature_take(p, ')'))
-        p->text_used = 2; /* a bare name has no tuple */
+        p->text_used = 2; /* a method without parameters is a bare atom, so the tuple's header is skipped */
     else if (!signature_parse_elements(p, header, 0, &arguments))
         return false;
     if (!signature_end_part(p, 0, arguments, &type->arguments))
@@ -286,7 +288,8 @@ static bool signature_parse(struct signature_parser *p, struct frame_type *type)
 static struct frame_type *signature_compile(mesh_bytes signature)
 {
     const size_t steps = SIGNATURE_STEPS_PER_CHAR * signature.len + 2;
-    const size_t texts = SIGNATURE_TEXT_PER_CHAR * signature.len + (size_t)5 * FRAME_TYPE_DEPTH; /* open headers */
+    /* The second summand is for the headers of the containers that are still open. */
+    const size_t texts = SIGNATURE_TEXT_PER_CHAR * signature.len + (size_t)5 * FRAME_TYPE_DEPTH;
     struct frame_type *type = calloc(1, sizeof *type + steps * sizeof(struct frame_step) + texts + signature.len);
     if (type == NULL)
         return NULL;
@@ -305,7 +308,8 @@ static struct frame_type *signature_compile(mesh_bytes signature)
 
 /* ---- The table ---- */
 
-/* FNV-1a. Colliding signatures only lengthen a search, which is rare and bounded. */
+/* Returns the place in the table at which the search for a signature begins. The hash is FNV-1a: colliding signatures
+ * only lengthen a search, which is rare and bounded. */
 static uint32_t signature_first_place(mesh_bytes signature)
 {
     uint32_t hash = 2166136261U;

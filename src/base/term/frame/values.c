@@ -14,7 +14,8 @@
 #include "base/util/bytes.h"
 #include "base/util/minmax.h"
 
-enum { FRAME_LOOSE_ROOM_BYTES = 16384 }; /* a term for which the type's ratio would reserve more is measured */
+/* If the type's ratio would reserve more than this for a term, the frame is scanned for a closer bound. */
+enum { FRAME_LOOSE_ROOM_BYTES = 16384 };
 
 static ON_PATH const struct frame_part *frame_part_for(uint32_t head)
 {
@@ -32,8 +33,9 @@ static mesh_bytes frame_values_of(mesh_term frame)
 struct frame_scan {
     mesh_bytes rest;
     bool is_trusted;
-    uint64_t term_bytes;   /* at least the size of the term so far */
-    uint64_t binary_bytes; /* the content of its binaries, which has no elements; every other byte may be one */
+    uint64_t term_bytes; /* an upper bound on the size of the term so far */
+    /* The size of the binaries' content, which has no elements; every other byte of the term may be one. */
+    uint64_t binary_bytes;
 };
 
 static bool frame_scan_steps(struct frame_scan *s, const struct frame_step *step);
@@ -55,7 +57,7 @@ static uint32_t frame_number_bytes(const struct frame_step *step)
     return step->kind == FRAME_STEP_FLOAT ? NONFINITE_TERM_BYTES : step->size + 4U - (step->size == 8);
 }
 
-/* `at` is the length of a binary or a term, and s->rest begins one byte after it. */
+/* Scans a binary or a term. `at` points to its length, and s->rest begins one byte after that length. */
 static bool frame_scan_bytes(struct frame_scan *s, const struct frame_step *step, const uint8_t *at)
 {
     const mesh_bytes bytes = {at + sizeof(uint32_t), load_le32(at)};
@@ -65,7 +67,7 @@ static bool frame_scan_bytes(struct frame_scan *s, const struct frame_step *step
            (step->kind == FRAME_STEP_BINARY || s->is_trusted || frame_may_embed(bytes));
 }
 
-/* Each element takes a byte, so the loop ends with the frame. */
+/* Scans the elements of a list or an array. Each takes at least a byte, so the frame's size bounds the loop. */
 static bool frame_scan_elements(struct frame_scan *s, const struct frame_step *element, uint64_t count)
 {
     s->term_bytes += 2 + sizeof(uint32_t);
@@ -267,7 +269,7 @@ static uint8_t *frame_print_steps(struct frame_printer *p, const struct frame_st
     }
 }
 
-/* wire_put_int may write beyond its result. */
+/* The room includes WIRE_INT_MAX extra bytes, because wire_put_int may write beyond its result. */
 size_t frame_term_room(mesh_term frame)
 {
     const struct frame_part *part = frame_part_for(load_le32(frame.data));

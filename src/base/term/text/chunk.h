@@ -13,7 +13,7 @@
 enum { CHUNK_BYTES = 16 };
 typedef int8_t text_chunk __attribute__((vector_size(CHUNK_BYTES)));
 
-/* No address needs any alignment. */
+/* Loads a chunk. In this and the following functions, an address need not be aligned. */
 static ON_PATH text_chunk chunk_load(const void *from)
 {
     text_chunk bytes;
@@ -43,7 +43,7 @@ static ON_PATH size_t chunk_first_set(text_chunk flags)
 #endif
 }
 
-/* Likewise for the first byte that it has not set. */
+/* Returns the index of the first byte that a comparison of chunks has not set, or CHUNK_BYTES. */
 static ON_PATH size_t chunk_first_clear(text_chunk flags)
 {
 #ifdef __SSE2__

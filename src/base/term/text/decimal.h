@@ -22,15 +22,17 @@ bool decimal_to_double(struct decimal d, double *out);
 /* Rounds a positive, finite value to 15, 16 or 17 digits: the fewest that parse back to it. They may end in zeros. */
 bool decimal_of_double(double value, struct decimal *out);
 
-/* Whether a value from 2^-9 to below 2^29 is what a number with six decimal places parses to. Such a number has at most
- * 15 digits, so no other one as short does. Sets *out to a million times that number. */
+/* Whether a value from 2^-9 to below 2^29 is the double for some number with six decimal places. Such a number has at
+ * most 15 digits, so no other number that is as short parses to the same double. Sets *out to a million times that
+ * number. */
 bool decimal_to_millionths(double value, uint64_t *out);
 
 /* The texts from "00" to "99", and the powers from 10^0 to 10^19. */
 extern const char decimal_pairs[201];
 extern const uint64_t decimal_tens[20];
 
-/* Writes a number below 10^8 as eight digits. It halves all its parts at once: into fours, pairs and digits. */
+/* Writes a number below 10^8 as eight digits. It splits the number into groups of four digits, then of two, then of
+ * one, and handles all groups of a step at once. */
 static inline void decimal_put_eight(char *to, uint32_t n)
 {
     const uint64_t fours = n / 10000 | (uint64_t)(n % 10000) << 32;
@@ -53,7 +55,7 @@ static inline char *decimal_put_digits(char *end, uint64_t n)
     return end - 1;
 }
 
-/* Writes them at `to` instead, and returns their end. */
+/* Writes the decimal digits of n so that they begin at `to`, and returns their end. */
 static inline char *decimal_append(char *to, uint64_t n)
 {
     if (n < 10) {

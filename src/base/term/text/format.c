@@ -23,7 +23,8 @@ static ON_PATH mesh_bytes format_number(char space[FORMAT_NUMBER_BYTES], uint64_
     return (mesh_bytes){at, (size_t)(end - at)};
 }
 
-/* Reads the conversion after a % and its arguments, and returns its text. data NULL: it is left to the C library. */
+/* Reads the conversion after a % and its arguments, and returns its text. The text's data is NULL if the conversion
+ * must be left to the C library. */
 static ON_PATH mesh_bytes format_convert(const char **format, va_list *args, char space[FORMAT_NUMBER_BYTES])
 {
     const char *at = *format;
@@ -50,7 +51,8 @@ static ON_PATH mesh_bytes format_convert(const char **format, va_list *args, cha
     return text != NULL && most >= 0 ? (mesh_bytes){text, strnlen(text, (size_t)most)} : (mesh_bytes){0};
 }
 
-/* Returns the length, or -1 if the text does not fit or has another conversion. */
+/* Formats a text without the C library. Returns its length, or -1 if it does not fit or has an unsupported
+ * conversion. */
 static ON_PATH int format_simply(char *text, size_t size, const char *format, va_list *args)
 {
     char space[FORMAT_NUMBER_BYTES];

@@ -5,8 +5,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 
-/* Has the result of vsnprintf, and leaves `args` unused. It writes %s, %.*s, %c, %%, and %d, %i and %u with l, ll or z
- * itself, which takes about a fifth of the instructions. Anything else goes to the C library. */
+/* Formats like vsnprintf, but does not consume `args`. It handles %s, %.*s, %c, %%, and %d, %i and %u with l, ll or z
+ * itself, which takes about a fifth of the instructions. Any other format goes to the C library. */
 __attribute__((format(printf, 3, 0))) int format_text(char *text, size_t size, const char *format, va_list args);
 
 #endif

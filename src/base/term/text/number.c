@@ -76,7 +76,8 @@ static OFF_PATH size_t number_any_float_text(double value, char text[NUMBER_FLOA
     return (size_t)(out - text);
 }
 
-/* Most numbers that people have entered or rounded have few decimal places, and need no search for their digits. */
+/* This has a fast path for numbers with few decimal places, which need no search for their digits. Most numbers that
+ * people have entered or rounded are of that kind. */
 size_t number_float_text(double value, char text[NUMBER_FLOAT_MAX])
 {
     uint64_t millionths;

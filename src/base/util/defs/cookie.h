@@ -16,7 +16,8 @@ enum { COOKIE_SAFE_BYTES = 16 };
     "expected at least 16 bytes, because other machines can reach this node; use a random cookie, name the node "      \
     "NAME@localhost, or set allow-plain"
 
-/* An empty old cookie means that there is none, and is not short. */
+/* Whether a cookie is too short to be safe. An empty old cookie means that there is none, and does not count as
+ * short. */
 static inline bool cookie_is_short(mesh_bytes cookie)
 {
     return cookie.len > 0 && cookie.len < COOKIE_SAFE_BYTES;

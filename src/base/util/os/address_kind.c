@@ -21,7 +21,8 @@ bool address_is_one_of(const char *text, size_t len, const char *const *words)
     return *words != NULL;
 }
 
-/* Whether the path exists up to the end of the component in which `at` lies. The root of an absolute path does. */
+/* Whether the path exists up to the end of the component in which `at` lies. The root of an absolute path always
+ * exists. */
 static bool address_is_on_disk(const char *where, const char *at)
 {
     char path[PATH_MAX];
@@ -50,7 +51,7 @@ static enum address_kind address_classify_path(const char *where, mesh_reason *w
     for (const char *at = where; *at != '\0'; at++) {
         if (!address_is_unexpanded(where, at) || address_is_on_disk(where, at))
             continue;
-        /* No more is shown, since a variable's default may have a password. */
+        /* The message shows only the variable's name, since its default value may contain a password. */
         const int len = 2 + (at[1] != '\0' ? (int)strspn(at + 2, ADDRESS_WORD ")}") : 0);
         reason_fail(why,
                     "invalid store address: nothing has expanded %.*s: expected a path or a postgresql:// URL; to use "
@@ -90,14 +91,14 @@ static bool address_has_keyword(const char *where)
     return false;
 }
 
-/* Whether it is a URL with a slip in its "://", or one that lacks the scheme but has USER:PASSWORD@. */
+/* Whether an address is a URL with a typo in its "://", or one that lacks the scheme but has USER:PASSWORD@. */
 static bool address_resembles_url(const char *where)
 {
     static const char *const schemes[] = {"postgres", "postgresql", "postgre", "pg",   "pgsql", "psql", "jdbc",
                                           "ecto",     "sqlite",     "sqlite3", "file", "mysql", NULL};
     where += strspn(where, ADDRESS_BLANKS "\"'");
     const char *end = where + strspn(where, ADDRESS_WORD), *rest = *end == '+' ? end + 1 : end;
-    rest += strspn(rest, ADDRESS_WORD); /* a driver, as in postgresql+psycopg */
+    rest += strspn(rest, ADDRESS_WORD); /* skips the name of a driver, as in postgresql+psycopg */
     const bool separated = *rest == ':' || *rest == ';' || bytes_have_prefix(mesh_str(rest), "//");
     if (separated && address_is_one_of(where, (size_t)(end - where), schemes))
         return true;
@@ -107,7 +108,8 @@ static bool address_resembles_url(const char *where)
 
 static enum address_kind address_refuse(const char *where, mesh_reason *why)
 {
-    const size_t scheme = strspn(where, ADDRESS_WORD "+.:-"); /* no more is shown, since a password may follow */
+    /* The message shows only the scheme, since a password may follow. */
+    const size_t scheme = strspn(where, ADDRESS_WORD "+.:-");
     if (scheme > 1 && bytes_have_prefix(mesh_str(where + scheme - 1), "://"))
         reason_fail(why, "%.*s: unknown kind of store: expected a path or a postgresql:// URL", (int)scheme - 1, where);
     else
@@ -126,7 +128,8 @@ enum address_kind address_classify(const char *where, mesh_reason *why)
         return ADDRESS_URL;
     if (!has_scheme && address_is_on_disk(where, where))
         return address_classify_path(where, why);
-    const size_t first = strcspn(where, "=:"); /* a value may contain "://", and a URL "=" */
+    /* The first of these decides, since a keyword's value may contain "://", and a URL may contain "=". */
+    const size_t first = strcspn(where, "=:");
     if (where[first] == '=' && address_has_keyword(where))
         return ADDRESS_KEYWORDS;
     if (has_scheme || address_resembles_url(where) || address_has_keyword(where))

@@ -1,4 +1,4 @@
-/* Which engine the address of a store selects. Thread-safe. */
+/* Decides which engine the address of a store selects. Thread-safe. */
 #ifndef BASE_UTIL_OS_ADDRESS_KIND_H
 #define BASE_UTIL_OS_ADDRESS_KIND_H
 
@@ -13,12 +13,13 @@
 
 enum address_kind {
     ADDRESS_FILE,
-    ADDRESS_URL,      /* postgresql://db/bank */
-    ADDRESS_KEYWORDS, /* host=db dbname=bank */
-    ADDRESS_INVALID,  /* it resembles a database's or a variable, and must not become a file */
+    ADDRESS_URL,      /* a URL, such as postgresql://db/bank */
+    ADDRESS_KEYWORDS, /* libpq's keywords, such as host=db dbname=bank */
+    ADDRESS_INVALID,  /* the text resembles a database's address or a variable, and must not become a file */
 };
 
-/* Looks at the working directory, because a file may have any name. Fills why for ADDRESS_INVALID. */
+/* Returns the kind of a store's address, and sets *why for ADDRESS_INVALID. It also looks at the working directory,
+ * because a file may have any name. */
 enum address_kind address_classify(const char *where, mesh_reason *why);
 
 /* Whether the first len bytes of text equal one of the words, in any case. The list ends with NULL. */

@@ -68,7 +68,7 @@ bool loopback_is_host(const char *host)
     return loopback_is_in_domain(host, "localhost") || loopback_is_in_domain(host, "localhost.localdomain");
 }
 
-/* Returns the address in its IPv6 form, into which one of IPv4 is mapped. */
+/* Returns an address in its IPv6 form. An IPv4 address becomes an IPv4-mapped one. */
 static struct in6_addr loopback_ipv6_of(const struct sockaddr *address)
 {
     struct in6_addr mapped = {.s6_addr = {[10] = 0xFF, [11] = 0xFF}};

@@ -46,7 +46,7 @@ bool os_file_check_text_fd(int fd, const char *name, mesh_reason *reason)
         return reason_fail_errno(reason, name);
     if (!S_ISREG(status.st_mode))
         return true;
-    /* A character that the end of a block has cut begins the next block. */
+    /* If the end of a block cuts a character, the next block is read from the start of that character. */
     for (off_t at = lseek(fd, 0, SEEK_CUR); valid > 0 && (len = pread(fd, block, sizeof block, at)) > 0;
          at += (off_t)valid)
         valid = utf8_span_text((mesh_bytes){block, (size_t)len}, &line);

@@ -206,7 +206,7 @@ static uint64_t os_left(uint64_t limit, uint64_t used)
 }
 
 /* Allocators keep their mappings when they return pages. So under an rlimit, memory that was resident once counts as
- * room too. It may not suit the next allocation, so it at most doubles the room. */
+ * room too. That memory may not suit the next allocation, so it is allowed at most to double the room. */
 struct os_room os_room_of(struct os_limits *limits, struct os_memory usage)
 {
     const uint64_t unmapped =

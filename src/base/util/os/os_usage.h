@@ -15,8 +15,8 @@ void os_usage_prepare(void);
 
 struct os_memory {
     uint64_t mapped_bytes, resident_bytes, code_bytes;
-    uint64_t own_bytes;  /* resident, and backed by no file, so that the kernel cannot drop them */
-    uint64_t data_bytes; /* mapped as writable and private, which is what RLIMIT_DATA limits */
+    uint64_t own_bytes;  /* the resident memory that no file backs, so that the kernel cannot drop it */
+    uint64_t data_bytes; /* the memory that is mapped as writable and private, which is what RLIMIT_DATA limits */
 };
 
 struct os_memory os_memory_read(void);
@@ -31,21 +31,21 @@ uint64_t os_open_files(void);
 /* Returns the lowest memory limit of the control groups, or the machine's memory if that is less. */
 uint64_t os_memory_limit(void);
 
-/* The limits on this process's memory. UINT64_MAX: there is none. */
+/* The limits on this process's memory. A limit of UINT64_MAX means that there is none. */
 struct os_limits {
-    uint64_t own_bytes;      /* os_memory_limit */
-    uint64_t unshared_bytes; /* the machine's memory that other programs leave */
+    uint64_t own_bytes;      /* the limit on os_memory.own_bytes, from os_memory_limit */
+    uint64_t unshared_bytes; /* the part of the machine's memory that other programs do not use */
     uint64_t data_bytes, mapped_bytes;
-    uint64_t peak_bytes; /* no limit: the most own bytes that os_room_of has seen */
+    uint64_t peak_bytes; /* not a limit, but the highest os_memory.own_bytes that os_room_of has seen */
 };
 
-/* Sets the limits, and leaves peak_bytes. */
+/* Reads the current limits into *limits, and leaves peak_bytes unchanged. */
 void os_limits_read(struct os_limits *limits);
 
 struct os_room {
-    uint64_t capacity_bytes; /* the own bytes at which the process would reach its first limit */
-    uint64_t bytes;          /* how many more that is than it has */
-    bool limits_mappings;    /* an rlimit comes first, so that memory counts even if it is never touched */
+    uint64_t capacity_bytes; /* the value of os_memory.own_bytes at which the process would reach its first limit */
+    uint64_t bytes;          /* the bytes that the process can still use until it reaches that capacity */
+    bool limits_mappings;    /* the first limit is an rlimit, so memory counts even if it is never touched */
 };
 
 /* Computes how much more memory a process can use, and raises limits->peak_bytes. It reads no file. */
@@ -68,7 +68,8 @@ mesh_bytes os_split(mesh_bytes *text, char separator);
 
 /* These three are exposed for tests. os_group_path finds a control group's path in the text of /proc/self/cgroup. It
  * uses the v1 line of `controller`, or the v2 line "0::PATH" if controller is NULL. The result points into text, and is
- * empty if there is no such line. os_available_bytes reads the text of /proc/meminfo; UINT64_MAX: it does not say. */
+ * empty if there is no such line. os_available_bytes reads the available memory from the text of /proc/meminfo, and
+ * returns UINT64_MAX if that does not state it. */
 mesh_bytes os_group_path(mesh_bytes text, const char *controller);
 uint64_t os_group_memory(const char *directory, bool v2);
 uint64_t os_available_bytes(const char *meminfo);
