@@ -59,7 +59,7 @@ async function storeTroubleOf(node) {
 export class Process {
     /** @type {NodeQueries["show"] | undefined} */
     shown;
-    /** What `look` said before the state was read, and when a large state is next due. */
+    /** Where the state was last read, whether the process was alive, and when a large state is next due. */
     lastRead = {node: "", isAlive: false, dueAt: 0};
     /** The last action, while its outcome holds. @type {{leaves: string[], past: string} | undefined} */
     outcome;
@@ -155,7 +155,8 @@ export class Process {
 
     /** Returns the status that it shows. @param {NodeQueries["look"]} look */
     showSums(look) {
-        const status = text(look.doing) || (this.shown?.state ? "asleep" : "not running");
+        const rest = this.shown?.state ? "asleep" : "not running";
+        const status = text(look.doing) || (this.shown?.alive ? "alive" : rest); // it may have started since the look
         this.sums.show({
             status,
             node: text(look.node) || NONE,
@@ -185,7 +186,7 @@ export class Process {
             const shown = await queryOne("show", capability, module, id);
             if (turn !== this.looks) return;
             const pauseMs = Math.max(LARGE_STATE_PAUSE.ms, LARGE_STATE_PAUSE.factor * (performance.now() - began));
-            this.lastRead = {node: text(look.node), isAlive: Boolean(look.doing), dueAt: performance.now() + pauseMs};
+            this.lastRead = {node: text(look.node), isAlive: shown.alive, dueAt: performance.now() + pauseMs};
             this.showState(shown);
         } catch (error) {
             if (isDenied(error)) throw error;

@@ -242,13 +242,21 @@ await test("process: the notice of an action ends with its outcome", async (page
         ["Forget", "The process was deleted."],
     ]) {
         await confirmed(page, action);
-        await sees(page, done);
+        await sees(page, done, /^(asleep|not running)$/);
         await post("bank/Teller/savings", null);
         await sees(page, /^idle$/);
         await loses(page, done);
         await sees(page.getByRole("status"), DATED);
     }
     await picture(page, "past-action");
+});
+
+await test("process: one that starts between two queries is not asleep, in a made-up answer", async (page) => {
+    await post("bank/Teller/riser", null);
+    const value = {node: "vault@127.0.0.1", doing: null};
+    await page.route("**/admin/look/**", (route) => route.fulfill({json: {value}}));
+    await page.goto(`http://${front}/#process/bank/Teller/riser`);
+    await sees(page, "asked: 1", /^alive$/);
 });
 
 await test("process: an id that never existed is not deleted", async (page) => {
