@@ -11,7 +11,7 @@
 #include "node/admin/jobs.h"
 #include "node/core/node.h"
 
-enum { DESCRIBE_MAX_BYTES = 1 << 20 /* of all descriptions in a reply */ };
+enum { DESCRIBE_MAX_BYTES = 1 << 20 /* the most bytes of all descriptions in one reply */ };
 
 #define DESCRIBE_NO_MEMORY "the node is out of memory"
 
@@ -28,7 +28,7 @@ static bool describe_add_type(const struct catalog_type *type, struct item_list 
     return true;
 }
 
-/* Returns why the module cannot be described, or NULL. room: the bytes that the types may take. */
+/* Adds a module's types to the list, in at most `room` bytes. Returns why the module cannot be described, or NULL. */
 static const char *describe_types(const mesh_module *module, size_t room, struct item_list *types)
 {
     struct type_graph graph;

@@ -239,7 +239,8 @@ static int diagnostics_put_errors(const mesh_module_stats *s, mesh_buf *out)
     return items_finish(&items, out);
 }
 
-/* The last bucket has no bound, and gets the one that would follow. */
+/* Appends a histogram as [{BelowNs, Count}]. The last bucket has no upper bound, so it gets the next bound of the
+ * series. */
 static int diagnostics_put_times(const mesh_times *times, mesh_buf *out)
 {
     uint64_t below = 0;

@@ -24,7 +24,7 @@
 
 /* ---- info -------------------------------------------------------------------------------------------------------- */
 
-/* Appends and frees a list of names. rc: the result of the function that has made it. */
+/* Appends a list of names to `out`, and frees it. rc is the result of the function that has made the list. */
 static int functions_put_names(mesh_buf *out, int rc, mesh_names *names)
 {
     LOCAL_ITEMS(items);
@@ -53,7 +53,8 @@ static int functions_put_links(mesh_buf *out, struct mesh_node *node)
     return items_finish(&items, out);
 }
 
-/* Writes the peers whose links have a trait, or nil if the node is not changing that secret. */
+/* Writes the peers whose links have a trait (no TLS, or the old cookie), or nil if the node does not allow such
+ * links. */
 static int functions_put_peers_with(mesh_buf *out, const struct mesh_node *node, enum transport_trait trait)
 {
     const struct transport *t = &node->transport;
@@ -111,7 +112,8 @@ static enum spawn_outcome functions_capabilities(struct functions *f, mesh_term 
         mesh_names *nodes = NULL;
         rc = view_registrants(f->node, names->name[i], &nodes);
         rc = functions_put_names(&registrants, rc, nodes);
-        if (rc == MESH_OK && view_placement(f->node, names->name[i], &s, NULL)) /* false: it has gone meanwhile */
+        /* view_placement fails if the capability has been removed meanwhile. */
+        if (rc == MESH_OK && view_placement(f->node, names->name[i], &s, NULL))
             ITEMS_ADD(&items,
                       "%{name: ~s, shards: ~u, strategy: ~a, nodes: ~u, held: ~u, disagree: ~o, registered_by: ~t, "
                       "view: ~u, differs: ~o}",
@@ -223,7 +225,7 @@ static int functions_put_node_fields(mesh_buf *out, struct mesh_node *node)
     return rc ? rc : functions_put_health(out, node);
 }
 
-/* With node NULL, omits the node-wide fields. */
+/* Writes statistics as a map. If `node` is NULL, the node-wide fields are omitted. */
 static int functions_put_stats(mesh_buf *result, const mesh_stats *stats, struct mesh_node *node)
 {
     int rc = mesh_put_map(result, STAT_DEFS_COUNT + (node != NULL ? FUNCTIONS_NODE_FIELDS : 0));
@@ -280,7 +282,7 @@ static const struct functions_row {
     const char *name;
     uint32_t arity;
     admin_fn *run;
-    unsigned flags; /* of enum admin_flag */
+    unsigned flags; /* bits of enum admin_flag */
 } functions_all[] = {
     {"info", 0, functions_info, ADMIN_QUICK},
     {"capabilities", 0, functions_capabilities, ADMIN_BLOCKS},
@@ -340,7 +342,7 @@ static const struct functions_row {
 
 enum { FUNCTIONS_COUNT = sizeof functions_all / sizeof functions_all[0] };
 
-/* The context of a row in the table for the services. */
+/* The context that the OTP services pass to functions_dispatch for one row of the table. */
 struct functions_binding {
     struct functions *f;
     const struct functions_row *row;

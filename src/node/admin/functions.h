@@ -131,7 +131,7 @@ typedef void (*functions_cluster_fn)(void *context, mesh_cluster_stats *stats);
 /* Like spawn_requester.is_awaited, with the context of `answer`. */
 typedef bool (*functions_awaited_fn)(void *context, uint64_t token);
 
-/* Optional; call it before the first function. */
+/* Sets the callbacks that need the node's connections. This is optional; do it before any function is called. */
 void functions_set_cluster(struct functions *f, functions_cluster_fn read, functions_awaited_fn is_awaited);
 
 /* Returns the table, which is valid until functions_destroy. */

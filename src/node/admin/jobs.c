@@ -22,7 +22,7 @@ struct jobs_job {
     struct functions *f;
     uint64_t token;
     struct spawn_function function; /* used if work is NULL; its names may have been freed */
-    mesh_bytes module, name;        /* copies of them, after the arguments */
+    mesh_bytes module, name;        /* copies of the function's names, stored after the arguments */
     admin_fn *work;
     bool uses_store; /* counted in f->store_jobs */
     enum spawn_outcome outcome;
@@ -169,7 +169,7 @@ enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call,
     const bool uses_store = (flags & ADMIN_USES_STORE) != 0;
     if (uses_store && !half_quota_acquire(&f->store_jobs, FUNCTIONS_JOBS_MAX))
         return outcome_failed(limit_refuse(f->node->runtime.limits, LIMIT_INCOMING_CALLS, MESH_EBUSY), NULL, result);
-    /* Relaxed: only a counter. */
+    /* Relaxed: the counter publishes no other data. */
     const bool has_slot = atomic_fetch_add_explicit(&f->jobs, 1, memory_order_relaxed) < FUNCTIONS_JOBS_MAX;
     struct jobs_job *job = has_slot ? jobs_make(f, call, work, uses_store) : NULL;
     if (!has_slot)
@@ -184,7 +184,8 @@ enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call,
 
 /* ---- call and cast ----------------------------------------------------------------------------------------------- */
 
-/* A new module and capability pair costs memory until the node stops, so the capability must exist in the cluster. */
+/* Builds the request of a call or a cast. Its capability must exist in the cluster, because each new pair of a module
+ * and a capability costs memory until the node stops. */
 static int jobs_make_request(struct functions *f, const struct request_arguments *a, mesh_request *request)
 {
     uint32_t shards;
@@ -283,7 +284,7 @@ static int jobs_run_unlocked(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Bounded by the per-peer limit on deferred calls, not by FUNCTIONS_JOBS_MAX. */
+/* The number of these jobs is bounded by the per-peer limit on deferred calls, not by FUNCTIONS_JOBS_MAX. */
 enum spawn_outcome job_defer(struct functions *f, const struct spawn_function *function, const struct spawn_call *call,
                              mesh_buf *result)
 {

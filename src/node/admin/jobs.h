@@ -9,28 +9,30 @@
 #include "node/admin/functions.h"
 #include "node/core/node.h"
 
-/* Where a function runs, which is one of the first four, and when it is available. */
+/* The flags of a function. Exactly one of the first four says where it runs, and the others say when it is
+ * available. */
 enum admin_flag {
-    ADMIN_QUICK = 1,          /* under the services' lock */
-    ADMIN_IN_TASK = 2,        /* as a job in a task */
-    ADMIN_BLOCKS = 4,         /* as a job on a helper thread */
-    ADMIN_USES_STORE = 8,     /* like ADMIN_BLOCKS, in at most half of the job slots */
-    ADMIN_NEEDS_CLUSTER = 16, /* not on a standalone node */
-    ADMIN_OFFLINE = 32,       /* also on a store without a node */
+    ADMIN_QUICK = 1,          /* runs under the services' lock */
+    ADMIN_IN_TASK = 2,        /* runs as a job in a task */
+    ADMIN_BLOCKS = 4,         /* runs as a job on a helper thread */
+    ADMIN_USES_STORE = 8,     /* runs like ADMIN_BLOCKS, but such jobs get at most half of the job slots */
+    ADMIN_NEEDS_CLUSTER = 16, /* is not available on a standalone node */
+    ADMIN_OFFLINE = 32,       /* is also available on a store without a node */
 };
 
 struct functions {
     struct spawn_requester requester; /* for deferred unlocked functions; must be first */
     struct mesh_node *node;           /* NULL in functions_call_offline */
-    struct store *store;              /* NULL: the node has none */
+    struct store *store;              /* NULL if the node has no store */
     functions_answer_fn answer;
     void *context;
-    functions_cluster_fn read_cluster; /* NULL: the node has no connections */
-    functions_awaited_fn is_awaited;   /* likewise */
-    _Atomic uint32_t jobs;             /* jobs in progress */
-    _Atomic uint32_t store_jobs;       /* the subset that waits for the store, which has a separate quota */
+    functions_cluster_fn read_cluster; /* NULL if the node has no connections */
+    functions_awaited_fn is_awaited;   /* NULL if the node has no connections */
+    _Atomic uint32_t jobs;             /* the number of jobs in progress */
+    /* The number of those jobs that wait for the store; they have a separate quota. */
+    _Atomic uint32_t store_jobs;
     struct spawn_function *table;
-    struct functions_binding *bindings; /* the contexts of its rows */
+    struct functions_binding *bindings; /* the contexts of the rows of `table` */
 };
 
 /* A function of mesh_admin, or the body of another job. Writes the reply into the empty buffer. */
@@ -39,7 +41,8 @@ typedef enum spawn_outcome admin_fn(struct functions *f, mesh_term args, mesh_bu
 /* Returns the `node` of a reply: the name of the node, or without one that of the store. */
 const char *functions_name(const struct functions *f);
 
-/* Append a name as a binary, or nil for NULL and ""; and the list of the node's own capabilities. */
+/* functions_put_optional appends a name as a binary, or nil for NULL and "". functions_put_own_capabilities appends the
+ * list of the node's own capabilities. */
 int functions_put_optional(mesh_buf *out, const char *name);
 int functions_put_own_capabilities(mesh_buf *out, struct mesh_node *node);
 

@@ -40,7 +40,7 @@ enum spawn_outcome admin_store(struct functions *f, mesh_term args, mesh_buf *re
     letters_label_store(f->store, label);
     const struct class *class = named ? view_class(f->node, capability.text, module.text) : NULL;
     const bool has_module = class != NULL, is_durable = has_module && class->module->ops.durable;
-    const bool has_unsaved = named && f->node != NULL && /* in this order, since an arrival may become kept */
+    const bool has_unsaved = named && f->node != NULL && /* arrivals first: a failed one becomes unsaved */
                              (arrivals_has_module(&f->node->runtime, capability.text, module.text) ||
                               unsaved_has_module(&f->node->runtime, capability.text, module.text));
     return OUTCOME_BUILD(result, "{:ok, %{node: ~s, store: ~s, has_module: ~o, is_durable: ~o, has_unsaved: ~o}}",
@@ -141,7 +141,8 @@ static int letters_count(struct background *job)
     struct mesh_node *node = job->runtime->owner;
     const struct letters_query query = {.is_served = letters_is_served, .node = node};
     const int rc = letter_census_count(node->census, node->durable.store, query, &node->runtime.stopping);
-    if (letter_census_has_future_watermark(node->census)) /* so that it expires even if no reminder is set */
+    /* A watermark in the future is renewed, so that it expires even if no reminder is set. */
+    if (letter_census_has_future_watermark(node->census))
         watermark_note(&node->durable.watermark);
     return rc;
 }
@@ -173,7 +174,7 @@ enum spawn_outcome admin_letter_counts(struct functions *f, mesh_term args, mesh
 struct letters_edit {
     struct process_argument process;
     mesh_term edit;
-    bool here; /* never redirect */
+    bool here; /* never redirect to another node */
     uint64_t until_ns;
     char redirect[MESH_NAME_SIZE];
     mesh_buf outcomes;
@@ -260,7 +261,7 @@ enum spawn_outcome admin_edit(struct functions *f, mesh_term args, mesh_buf *res
 
 /* ---- quarantined and lift ---- */
 
-enum { QUARANTINED_STORE_MS = 5000 }; /* for a lift without a node */
+enum { QUARANTINED_STORE_MS = 5000 }; /* the timeout of a lift without a node */
 
 enum spawn_outcome admin_quarantined(struct functions *f, mesh_term args, mesh_buf *result)
 {

@@ -13,7 +13,7 @@ struct store;
 void letters_read_stats(struct mesh_node *node, mesh_letter_stats *stats);
 extern const struct background_type letters_census;
 
-/* Writes the `store` of mesh_letter_stats, or "" for NULL. */
+/* Writes the label of a store, as in the field `store` of mesh_letter_stats. The label is "" if `store` is NULL. */
 void letters_label_store(struct store *store, char label[MESH_STORE_LABEL_SIZE]);
 
 #endif

@@ -11,7 +11,7 @@ struct runtime;
 
 struct live_process {
     bool alive;
-    bool busy;         /* no reply in time: a handler is running or suspended */
+    bool busy;         /* the process has not replied in time: a handler is running or suspended */
     uint64_t since_ms; /* activation time in Unix milliseconds; 0 if unknown */
     mesh_buf state;    /* the current state, empty if unknown; the caller always frees it */
 };

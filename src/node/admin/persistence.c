@@ -68,7 +68,7 @@ enum spawn_outcome admin_accept(struct functions *f, mesh_term args, mesh_buf *r
 struct persistence_state {
     mesh_buf term; /* empty if there is no saved state */
     uint64_t saved_ms;
-    struct item_list reminders, crons, fetches; /* the last two count only with the anchor */
+    struct item_list reminders, crons, fetches; /* crons and fetches count only if the process has an anchor row */
     bool has_anchor, has_generation;
     struct saved_tables saved;
     int rc;
@@ -178,7 +178,7 @@ static enum spawn_outcome persistence_limit_show(const struct functions *f, mesh
     return outcome_failed(MESH_ETOOBIG, text, result);
 }
 
-/* if_absent: the error for a process without a saved state, or MESH_OK. */
+/* Builds the reply of `show`. if_absent is the error for a process without a saved state, or MESH_OK. */
 static enum spawn_outcome persistence_show(struct functions *f, const struct process_argument *p, int if_absent,
                                            mesh_buf *result)
 {
@@ -230,7 +230,7 @@ enum spawn_outcome admin_show(struct functions *f, mesh_term args, mesh_buf *res
 
 #define PERSISTENCE_RETRY_NS UINT64_C(20000000)
 
-/* A state that cannot be read counts too. */
+/* Whether a process is alive or has a saved state. A state that cannot be read counts too. */
 static bool persistence_exists(struct runtime *rt, const struct process_argument *p)
 {
     const mesh_store_key key = {p->capability.text, p->module.text, p->id};
@@ -263,8 +263,8 @@ static int persistence_forget(struct functions *f, const struct process_argument
     }
 }
 
-/* Saves a snapshot of the process that is on its way into the store, since it would undo a deletion there. False: it is
- * still unsaved at until_ns. */
+/* Waits until a snapshot of the process that is on its way into the store is saved, since it would otherwise undo a
+ * deletion there. Returns false if it is still unsaved at until_ns. */
 static bool persistence_settle(struct runtime *rt, const struct process_argument *p, uint64_t until_ns)
 {
     const mesh_store_key key = {p->capability.text, p->module.text, p->id};
@@ -305,7 +305,7 @@ enum spawn_outcome admin_forget(struct functions *f, mesh_term args, mesh_buf *r
     if (f->node == NULL || ((rc == MESH_ENOMODULE || rc == MESH_ENOCAPABILITY) && f->store != NULL))
         return persistence_forget_stored(f, &p, timeout_ms, rc, result);
     if (rc == MESH_OK && unsaved_has(&f->node->runtime, &(mesh_store_key){p.capability.text, p.module.text, p.id}))
-        return outcome_of_store(MESH_ETIMEOUT, result); /* the deletion is only kept for a retry */
+        return outcome_of_store(MESH_ETIMEOUT, result); /* the deletion is unsaved, and waits for a retry */
     if (rc == MESH_ECRASHED)
         return outcome_of_store(rc, result);
     if (rc == MESH_EINVAL)
@@ -374,7 +374,7 @@ enum spawn_outcome admin_ids(struct functions *f, mesh_term args, mesh_buf *resu
                          : outcome_failed(rc, NULL, result);
 }
 
-/* owner: as from persistence_find_store. */
+/* Replies with a page of tagged processes, or with a redirect. `owner` is as from persistence_find_store. */
 static enum spawn_outcome persistence_read_tagged(struct functions *f, const struct find_query *query,
                                                   const char *owner, mesh_buf *result)
 {

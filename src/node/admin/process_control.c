@@ -19,7 +19,7 @@
 #define PROCESS_EXIT_TIMEOUT_NS UINT64_C(3000000000) /* time limit for a process to exit */
 #define PROCESS_POLL_NS UINT64_C(10000000)
 
-/* seen is NULL if the process is not alive. */
+/* Acts on one process. `seen` describes it, and is NULL if the process is not alive. */
 typedef enum spawn_outcome (*process_control_fn)(struct runtime *rt, const struct process_argument *p,
                                                  const struct process_scan_entry *seen, mesh_buf *result);
 
@@ -120,7 +120,7 @@ enum spawn_outcome admin_sleep(struct functions *f, mesh_term args, mesh_buf *re
 
 enum { PROCESS_RETRY_MS = 20, PROCESS_PASSIVATE_MS = 100 };
 
-/* Returns false if the process declines, for example because it has got a message or joined a group. */
+/* Passivates a process. Returns false if it declines, for example because it has got a message or joined a group. */
 static bool process_control_try_passivate(struct runtime *rt, uint64_t number)
 {
     struct process_info info;
@@ -170,7 +170,7 @@ enum spawn_outcome admin_activate(struct functions *f, mesh_term args, mesh_buf 
     const bool was_running = live_number(rt, &key) != 0;
     const int rc = process_control_start(f->node, &p, timeout_ms, owner, &started);
     enum spawn_outcome outcome;
-    if (rc != MESH_OK && rc != MESH_ENOPROCESS) { /* one that was forgotten meanwhile is no failure */
+    if (rc != MESH_OK && rc != MESH_ENOPROCESS) { /* it is no failure if the process was just forgotten */
         outcome = outcome_with_reason(rc, NULL, started.value, result);
     } else if (strcmp(owner, rt->name) != 0) {
         outcome = outcome_node(owner, result);

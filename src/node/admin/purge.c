@@ -20,8 +20,8 @@ enum { PURGE_PAGE = 256 };
 struct purge {
     struct name_argument capability, module;
     struct store_id like;
-    struct store_entry after; /* of.id.len 0: the beginning */
-    bool keys;                /* the states are done */
+    struct store_entry after; /* the cursor; an empty of.id means the beginning */
+    bool keys;                /* all states have been listed, so the pages now have idempotency keys */
     struct store_page page;
     uint64_t forgotten;
 };
@@ -73,7 +73,8 @@ enum spawn_outcome admin_saved(struct functions *f, mesh_term args, mesh_buf *re
     return rc == MESH_OK ? SPAWN_RETURN : outcome_of_store(rc, result);
 }
 
-/* Reads the next page of states, or after the last one of keys, and builds the cursor that follows it. */
+/* Reads the next page of states or, after the last of those, of idempotency keys. Builds the cursor that follows the
+ * page. */
 static int purge_read_page(struct store *store, struct purge *p, mesh_buf *next)
 {
     int rc = p->keys ? MESH_OK : purge_list_states(store, p);

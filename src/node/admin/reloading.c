@@ -24,7 +24,8 @@ static int reloading_build_refusal(const mesh_reload_report *report, mesh_buf *o
                       report->reason.text);
 }
 
-/* The counts of a node that is ending would look like a success, since its processes leave. */
+/* Builds the reply of a reload. A node that is ending returns an error instead, because its processes leave, and the
+ * counts would then look like a success. */
 static enum spawn_outcome reloading_reply(struct mesh_node *node, size_t changed, const mesh_reload_report *report,
                                           mesh_term differences, mesh_buf *result)
 {
@@ -58,7 +59,8 @@ enum spawn_outcome admin_reload_status(struct functions *f, mesh_term args, mesh
     return reloading_reply(f->node, 0, &report, mesh_constant("[]"), result);
 }
 
-/* Waits for the switches that are running now. True: one of them does not end, and *why says so. */
+/* Waits for the processes that are now switching to new code. Returns true if one of them does not finish, and *why
+ * then names it. */
 static bool reloading_is_stuck(struct runtime *rt, mesh_reason *why)
 {
     const uint64_t began_ns = clock_now_ns();

@@ -148,7 +148,7 @@ enum spawn_outcome admin_drain(struct functions *f, mesh_term args, mesh_buf *re
         log_text(&f->node->runtime.log, MESH_LOG_INFO, "drain started by operator");
     if (rc == MESH_OK)
         rc = leaving_drain(f->node, timeout_ms, forced, &why);
-    if (rc == MESH_OK && !forced) /* they may have gone meanwhile */
+    if (rc == MESH_OK && !forced) /* the other nodes may have gone during the drain */
         rc = rings_check_takers(f->node, &why);
     if (rc == MESH_ETIMEOUT && atomic_load_explicit(&f->node->runtime.stopping, memory_order_acquire))
         return outcome_failed(MESH_ESTOPPING, NULL, result);

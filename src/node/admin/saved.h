@@ -15,13 +15,14 @@ struct mesh_node;
 /* The members `tables`, `table_count`, `tags` and `tag_count` of mesh_admin:show. */
 struct saved_tables {
     struct item_list tables, tags;
-    uint64_t table_count, tag_count; /* also those beyond FUNCTIONS_TABLES_MAX */
+    uint64_t table_count, tag_count; /* the counts include the entries beyond FUNCTIONS_TABLES_MAX */
 };
 
 void saved_tables_init(struct saved_tables *s);
 void saved_tables_fini(struct saved_tables *s);
 
-/* Errors: those of store_list_tables. The lists keep their own. */
+/* Lists a process's tables and tags in *s. Errors: those of store_list_tables. An error in building a list stays in
+ * that list. */
 int saved_tables_list(struct store *store, const struct store_id *of, struct saved_tables *s);
 
 /* Like store_adapter_confirm, after reads that followed the load. Any error becomes MESH_ETIMEOUT. */

@@ -22,14 +22,17 @@
 #include "store/tables.h"
 
 enum {
-    SAVED_TABLES_PAGE_BYTES = 512 << 10, /* of text; each row's value gets an equal share */
+    SAVED_TABLES_PAGE_BYTES = 512 << 10, /* the text of one page; each row's value gets an equal share */
     SAVED_TABLES_VALUE_MIN = 128,
-    SAVED_TABLES_READ_BYTES = 8 * MESH_TABLE_VALUE_MAX, /* of the values that are read for a page */
+    SAVED_TABLES_READ_BYTES = 8 * MESH_TABLE_VALUE_MAX, /* the most bytes of values that are read for one page */
     SAVED_TABLES_CHARACTER_MAX = 4,
-    SAVED_TABLES_WAIT_MS = 900,        /* for a count, from its beginning */
-    SAVED_TABLES_REST_MAX_MS = 120000, /* since a count may have waited through a stall */
+    /* How long a request waits for a count of the tables, from the count's beginning. */
+    SAVED_TABLES_WAIT_MS = 900,
+    /* The longest pause between counts. The pause grows with a count's duration, which may include a stall of the
+     * store. */
+    SAVED_TABLES_REST_MAX_MS = 120000,
     SAVED_TABLES_PASS_MS = 400,
-    SAVED_TABLES_OFFLINE_PASS_MS = 5000, /* no later count continues it */
+    SAVED_TABLES_OFFLINE_PASS_MS = 5000, /* the time for a count without a node, which no later count continues */
 };
 
 int saved_tables_confirm(struct store *store, const struct store_id *of, struct store_version loaded, uint64_t session)
@@ -101,10 +104,10 @@ struct saved_tables_page {
     uint32_t limit;
     size_t text_max, value_max;
     size_t read_bytes;
-    char *value; /* scratch space for the text of one */
+    char *value; /* scratch space for the text of one value */
     struct item_list rows;
     mesh_buf key;  /* the text of the latest key */
-    bool has_next; /* that key begins the next page */
+    bool has_next; /* `key` is the first key of the next page */
 };
 
 /* Formats at most value_max bytes of a value, and returns whether that is all of it. */
@@ -156,12 +159,13 @@ static void saved_tables_on_end(void *context, mesh_bytes key, mesh_bytes value)
     key_bound_set(context, key);
 }
 
-/* Makes a query begin with `from`, whose numbers and times are converted to the form of the table's first and last key.
- * If those differ, or the table has this very key, as for a further page, it stays as it is. */
+/* Makes a query begin at the key `from`. The key's numbers and times are converted to the form of the table's first and
+ * last key. It is not converted if those two differ in form, or if the table has this very key, as it does for a
+ * further page. */
 static int saved_tables_begin_at(struct store *store, mesh_bytes from, struct key_bound *bound,
                                  struct store_table_query *query)
 {
-    struct key_bound ends[3] = {{0}}; /* the first key, the last, and the first from `from` on */
+    struct key_bound ends[3] = {{0}}; /* the table's first key, its last key, and its first key at or after `from` */
     int rc = MESH_OK;
     for (int i = 0; i < 3 && rc == MESH_OK && key_has_quantity(from); i++) {
         const struct store_table_query end = {query->table, .keys.from = {from.data, i == 2 ? from.len : 0},
@@ -178,14 +182,14 @@ static int saved_tables_begin_at(struct store *store, mesh_bytes from, struct ke
     return rc;
 }
 
-/* from: the first key, or NULL. */
+/* Reads a page of a table, beginning at the key `from` unless that is NULL. */
 static int saved_tables_read(struct functions *f, const struct table_argument *a, const mesh_buf *from,
                              struct saved_tables_page *page)
 {
     const struct store_id of = {mesh_str(a->process.capability.text), mesh_str(a->process.module.text), a->process.id};
     const uint64_t session = store_session(f->store);
     struct store_version loaded, read;
-    int rc = store_load(f->store, &of, &loaded, saved_tables_on_loaded, page); /* it refuses an unfinished import */
+    int rc = store_load(f->store, &of, &loaded, saved_tables_on_loaded, page); /* refuses an unfinished import */
     struct store_table_query query = {.table = {of, page->generation, mesh_str(a->table.text)},
                                       .reverse = a->reverse,
                                       .limit = a->limit + 1,
@@ -214,7 +218,7 @@ static int saved_tables_build_page(const struct functions *f, struct saved_table
                            functions_name(f), page->has_state, page->count, rows, mesh_buf_term(&next));
 }
 
-/* if_absent: the error for a process without a saved state, or MESH_OK. */
+/* Builds the reply of `table`. if_absent is the error for a process without a saved state, or MESH_OK. */
 static int saved_tables_show_page(struct functions *f, const struct table_argument *a, const mesh_buf *from,
                                   int if_absent, mesh_buf *result)
 {
@@ -240,7 +244,8 @@ static enum spawn_outcome saved_tables_reply(struct functions *f, const struct t
 {
     if (f->store == NULL)
         return outcome_no_store(result);
-    if (store_cannot_read_tables(f->store) != NULL) /* its loads omit the generation, so any table would look empty */
+    /* Such a store loads no generation, so every table would look empty. */
+    if (store_cannot_read_tables(f->store) != NULL)
         return outcome_failed(MESH_ENOSTORE, store_cannot_read_tables(f->store), result);
     LOCAL_BUF(from);
     int rc = a->from.data != NULL ? mesh_key_parse(a->from, &from) : MESH_OK;

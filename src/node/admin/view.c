@@ -52,7 +52,8 @@ int view_owner(struct mesh_node *node, const char *capability, mesh_bytes id, ch
     return rc == MESH_OK ? membership_owner(m, capability, shard, owner, MESH_NAME_SIZE) : rc;
 }
 
-/* Waits a moment for a process whose state may be in transit, since its previous node would redirect back. */
+/* Whether a process is still busy on another node after a short wait. Its state may be in transit, and that node would
+ * then redirect the caller back here. */
 static bool view_stays_busy(struct membership *m, const mesh_store_key *key, char node[MESH_NAME_SIZE])
 {
     enum { VIEW_POLLS = 12, VIEW_POLL_NS = 20000000 };

@@ -27,7 +27,7 @@ int view_home(struct mesh_node *node, const struct process_argument *p, char hom
 /* Returns the class if the node has its capability and its module, else NULL. node may be NULL. */
 const struct class *view_class(struct mesh_node *node, const char *capability, const char *module);
 
-/* All fields are zero on a standalone node. */
+/* Returns the membership's statistics. All fields are zero on a standalone node. */
 struct membership_stats view_stats(struct mesh_node *node);
 
 #endif

@@ -26,7 +26,7 @@ static OFF_PATH char *api_actor_leak_text(const char *format, size_t size)
     return must_malloc(size);
 }
 
-/* Only a long text is formatted twice. */
+/* The text is formatted a second time only if it does not fit into the buffer on the stack. */
 const char *mesh_textf(const char *format, ...)
 {
     char start[256];

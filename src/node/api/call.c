@@ -42,7 +42,7 @@ ON_PATH int api_call_check_request(mesh_node *node, const char *function, const 
                                                                   : api_call_check_fully(node, function, r, result);
 }
 
-/* Names are validated only here, after a failed lookup, for speed. */
+/* For speed, a request's names are validated only here, after their lookup has failed. */
 OFF_PATH int api_call_public_error(const char *function, const mesh_request *r, int rc)
 {
     if (r == NULL || r->module == NULL || r->capability == NULL)

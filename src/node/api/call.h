@@ -16,11 +16,11 @@ int api_call_public_error(const char *function, const mesh_request *r, int rc);
  * take over that buf's memory. */
 int api_call_run(mesh_node *node, const mesh_request *request, mesh_buf *holder, mesh_result *result);
 
-/* Like mesh_call_queued. method: as for queue_call. */
+/* Like mesh_call_queued. `method` is as for queue_call. */
 int api_call_queue(mesh_node *node, const mesh_request *request, mesh_queue *queue, void *tag,
                    const struct mesh_typed_method_ *method);
 
-/* Returns the public error for one of call_exchange, and records its explanation. */
+/* Returns the public error for an error of call_exchange, and records its explanation. */
 int api_call_explain(const mesh_request *to, const char *module, int rc);
 
 #endif

@@ -54,7 +54,8 @@ static int api_cast_waiting(struct runtime *rt, const mesh_request *request)
     return c != NULL && c->step != NULL ? api_cast_after_commit(rt, c->step, request) : offer_cast_wait(rt, request);
 }
 
-/* The general path. This and the next functions cast to a module and the rest of the address in `to`. */
+/* The general path of a cast. In this function and the next ones, `module` and the other fields of `to` make up the
+ * address. */
 static OFF_PATH int api_cast_slow(mesh_node *node, const mesh_request *to, const char *module, mesh_term payload,
                                   bool waits)
 {
@@ -122,7 +123,8 @@ int mesh_cast_wait(mesh_node *node, const mesh_request *request)
     return api_cast_cannot_wait() ? diagnosis_result(__func__, MESH_ECONTEXT) : api_cast_request(node, request, true);
 }
 
-/* Likewise for the content of a buf that has outgrown its inline storage. The message takes over that memory. */
+/* Like api_cast_sound, for the content of a buf that has outgrown its inline storage. The message takes over that
+ * memory. */
 static OFF_PATH PATH_ENTRY int api_cast_grown(mesh_node *node, const mesh_request *to, const char *module,
                                               mesh_buf *buf, bool waits)
 {
@@ -186,7 +188,7 @@ static OFF_PATH int api_cast_sharing(mesh_node *node, const mesh_request *to, co
                          : api_cast_built(node, to, module, &buf, waits);
 }
 
-/* Casts a mesh_message whose frame does not lie in its argument already. The node is live, and `to` is not NULL. */
+/* Casts a mesh_message whose argument does not already contain its frame. The node is live, and `to` is not NULL. */
 static OFF_PATH PATH_ENTRY int api_cast_method(mesh_node *node, const mesh_request *to, const char *module,
                                                const mesh_arg *message, bool waits)
 {

@@ -11,7 +11,8 @@
  * context that may suspend. */
 int api_cast_built(mesh_node *node, const mesh_request *to, const char *module, mesh_buf *buf, bool waits);
 
-/* Whether mesh_cast_wait must fail. It does even if there is room, so that the first test shows the mistake. */
+/* Whether mesh_cast_wait must fail because its caller cannot wait. It fails even if the mailbox has room, so that the
+ * program's first test reveals the mistake. */
 bool api_cast_cannot_wait(void);
 
 #endif

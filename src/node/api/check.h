@@ -41,8 +41,8 @@ int check_not_reserved(const char *name);
  * MESH_EEXISTS, MESH_ENOSTORE. */
 int check_module(const mesh_node *node, const mesh_module *module, mesh_reason *why);
 
-/* Logs a notice for each name in a valid module's on_purpose that has no effect. That is no reason to refuse the
- * module, since the name may be that of a hazard which an earlier release had. */
+/* Logs a notice for each name in a valid module's on_purpose that has no effect. The module is not refused, since the
+ * name may belong to a hazard of an earlier release. */
 void check_note_purposes(mesh_node *node, const mesh_module *module);
 
 /* The location of the fault in a request's rejected term. */
@@ -63,7 +63,7 @@ static inline const char *check_module_of(const mesh_request *to, const mesh_arg
                : to->module;
 }
 
-/* Builds a message for a handler like mesh_build_compiled, and sets *message to it. That of mesh_message is a frame if
+/* Builds a message for a handler like mesh_build_compiled, and sets *message to it. A mesh_message becomes a frame if
  * possible, which may lie in the argument instead of in `space`. Messages may share the memory of `space`. */
 int check_build_message(const mesh_node *node, struct mesh_pattern *site, mesh_buf *space, const char *pattern,
                         const mesh_arg *args, size_t count, mesh_term *message);
@@ -79,7 +79,7 @@ static inline int check_reject_call(int rc, mesh_result *result, size_t fault_at
 /* Fast path: returns true if check_request would succeed without having to parse a term. */
 bool check_is_trusted_request(const mesh_node *node, const mesh_request *r);
 
-/* The part of that fast path that checks all but a request's module and terms. */
+/* The part of check_is_trusted_request that checks everything except a request's module and terms. */
 bool check_is_valid_address(const mesh_request *r);
 
 #endif

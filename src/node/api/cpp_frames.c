@@ -25,7 +25,8 @@ _Static_assert((int)MESH_CPP_FRAME_MESSAGE == FRAME_TAG_MESSAGE && (int)MESH_CPP
                    (int)MESH_CPP_SIGNATURE_MAX_BYTES == FRAME_SIGNATURE_MAX_BYTES,
                "mesh.hpp writes the frames of the library");
 
-/* Whether a typed class may take the term of this method's message for a client's call, a hook or a fetch's result. */
+/* Whether a typed class could mistake the term of this method's message for a client's call, a hook or a fetch's
+ * result. */
 static bool cpp_frames_may_be_envelope(const char *name, size_t arity)
 {
     return name[0] == '$' || (arity == 2 && strcmp(name, "join") == 0) ||
@@ -54,7 +55,8 @@ mesh_term mesh_cpp_frame_to_send(const mesh_node *node, const mesh_buf *frame)
     return fits ? block_lend(frame) : (mesh_term){0};
 }
 
-/* An element takes at least one byte, so a short term is within the limits of a message. */
+/* Each element takes at least one byte, so a term of at most MESH_TERM_MAX_ELEMENTS bytes is within the limits of a
+ * message, and is marked as valid. */
 int mesh_cpp_put_frame_term(mesh_buf *buf, mesh_term frame)
 {
     const int rc = mesh_buf_reserve(buf, frame_term_room(frame));
@@ -125,7 +127,8 @@ static OFF_PATH int cpp_frames_end_call(struct call_outcome outcome, const mesh_
     return rc == MESH_OK ? rc : api_call_explain(to, to->module, rc);
 }
 
-/* The node of a running coroutine is live, as in mesh_invoke_frame. */
+/* The fast path needs no check that the node is live, since the node of a running coroutine is (see
+ * mesh_invoke_frame). */
 PATH_ENTRY int mesh_cpp_call(mesh_node *node, const mesh_request *to, mesh_buf *message, uint32_t plain_head,
                              mesh_result *result)
 {

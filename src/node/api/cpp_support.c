@@ -131,7 +131,7 @@ int mesh_cpp_skip_field(mesh_reader *r, const mesh_cpp_layout *of, bool saved, b
     if (rc != MESH_OK || !refuse || cpp_is_discarded(&pair, of, saved))
         return rc;
     char name[CPP_EXCERPT_BYTES];
-    if (mesh_read_type(&key) == MESH_TYPE_ATOM) /* a name, and so no data */
+    if (mesh_read_type(&key) == MESH_TYPE_ATOM) /* an atom is a name and not data, so it may be shown */
         return mesh_cpp_describe(why, MESH_ENOMATCH, ": unknown field %s",
                                  mesh_inspect_text(pair.key, name, sizeof name));
     return mesh_cpp_describe_term(why, MESH_ENOMATCH, ": unknown field ", &key, "");
@@ -223,7 +223,7 @@ int mesh_cpp_keep_fields(const mesh_reader *at, const mesh_cpp_layout *of, bool 
         map = cpp_map_begin(&buf);
         for (size_t i = 0; i < of->count; i++)
             if ((seen >> i & 1) == 0)
-                (void)cpp_map_put(&map, &of->fields[i], object, (mesh_term){0}); /* a default may have no term */
+                (void)cpp_map_put(&map, &of->fields[i], object, (mesh_term){0}); /* a default value may have no term */
         rc = cpp_map_keep(&map, &out->absent);
     }
     return rc;
@@ -299,7 +299,7 @@ int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, mesh_reason
 
 /* ---- Callers ---- */
 
-/* The constants of a module file do not count as permanent while its constructors run. */
+/* The name may be copied, since the constants of a module file do not count as permanent while its constructors run. */
 const char *mesh_cpp_keep_name(const char *name)
 {
     return literals_keep(name);

@@ -27,7 +27,7 @@
 
 #define API_DURABLE_LAST_MS UINT64_C(253402300800000) /* 1 January 10000 */
 
-/* A time in this range is a delay, or in seconds, by mistake. A lower one means "at once". */
+/* A reminder's time in this range is a mistake: it is a delay, or is given in seconds. A lower time means "at once". */
 #define API_DURABLE_DELAY_MIN_MS UINT64_C(10)
 #define API_DURABLE_DELAY_MAX_MS UINT64_C(100000000000)
 
@@ -47,13 +47,15 @@ int mesh_post(mesh_process *self, const mesh_request *request)
         rc = schemas_admit_saving(self->coroutine, request->module, request->payload, false);
     if (rc == MESH_OK && callback_may(self, OPERATION_SAVE_MESSAGE))
         rc = posts_add(self->coroutine, request);
-    if (rc == MESH_OK && self->actor->class->is_checked && self->runtime->routing.take == NULL) /* it would only wait */
+    /* Only a standalone node checks the receiver; in a cluster, the post would just wait for it. */
+    if (rc == MESH_OK && self->actor->class->is_checked && self->runtime->routing.take == NULL)
         (void)diagnosis_check_receiver(
             request, runtime_class_here(self->runtime, request->module, request->capability, &(struct class *){NULL}));
     return rc == MESH_OK ? rc : diagnosis_check_request(request, diagnosis_effect_result(__func__, rc));
 }
 
-/* If the types refuse a reminder that a start only sets again, the saved one stays, and the process serves calls. */
+/* Whether a reminder is to be set; *rc is the result for the caller. If the check of types refuses a reminder that a
+ * start only sets again, that is no error: the saved reminder stays, and the process serves calls. */
 static bool api_durable_may_remind(mesh_process *self, const char *name, mesh_term message, int *rc)
 {
     struct coroutine *c = self->coroutine;
@@ -76,7 +78,8 @@ static int api_durable_check_reminder(mesh_process *self, const char *function, 
     return rc ? rc : check_term_argument(self->runtime, function, "message", message);
 }
 
-/* This is also logged, since a plain handler that ignores the error would lose its reminder unnoticed. */
+/* Refuses a reminder whose time looks like a delay. That is also logged, since a plain handler that ignores the error
+ * would lose its reminder unnoticed. */
 static int api_durable_refuse_delay(mesh_process *self, const char *name, uint64_t at_ms)
 {
     static const char hint[] = "pass milliseconds since 1970, such as mesh_now_ms() + delay_ms, or 0 for at once";
@@ -145,7 +148,8 @@ int mesh_cancel_reminder(mesh_process *self, const char *name)
     return diagnosis_effect_result(__func__, rc);
 }
 
-/* A process that a client has only started would otherwise be erased by the refusal that follows the commit. */
+/* A commit also confirms the process (actor_confirm). A process that only a client has started would otherwise be
+ * erased if the handler refuses the call after the commit. */
 int mesh_commit(mesh_process *self)
 {
     if (check_is_foreign(self, __func__))

@@ -12,7 +12,7 @@
 #include "node/storage/find.h"
 #include "node/storage/find_query.h"
 
-/* The `held` of a page. All bytes follow the matches in the same allocation. */
+/* The memory behind a page's field `held`. The bytes of the matches follow the array in the same allocation. */
 struct api_find_page {
     mesh_query next; /* the query of the next page */
     bool has_warning;
@@ -32,7 +32,8 @@ static int api_find_check(const mesh_node *node, const mesh_query *q)
     return rc ? rc : check_name(q->tag);
 }
 
-/* Replaces a bound that is too long with the next possible value. If there is none, clears it and returns false. */
+/* Replaces a bound that is longer than any key with the next higher possible key. If there is none, clears the bound
+ * and returns false. */
 static bool api_find_shorten(mesh_bytes *bound, uint8_t space[MESH_TABLE_KEY_MAX])
 {
     size_t len = MESH_TABLE_KEY_MAX;
@@ -45,7 +46,7 @@ static bool api_find_shorten(mesh_bytes *bound, uint8_t space[MESH_TABLE_KEY_MAX
     return len > 0;
 }
 
-/* Writes a query with the same results, whose values are within the limit. */
+/* Writes a query that has the same results as q, and no value longer than MESH_TABLE_KEY_MAX. */
 static int api_find_write(mesh_query q, mesh_buf *request)
 {
     uint8_t lower[MESH_TABLE_KEY_MAX], upper[MESH_TABLE_KEY_MAX];
@@ -116,7 +117,7 @@ static int api_find_convert(mesh_term term, mesh_query next, mesh_found *found)
     const uint32_t count = at.left;
     rc = rc ? rc : api_find_keep_matches(&layout, at, NULL);
     if (rc != MESH_OK)
-        return rc == MESH_ENOMEM ? rc : MESH_ELOST; /* a peer has sent something else */
+        return rc == MESH_ENOMEM ? rc : MESH_ELOST; /* a peer has sent a malformed page */
     (void)api_find_keep_query(&layout, next);
     struct api_find_page *page = malloc(sizeof *page + count * sizeof *page->match + layout.size);
     if (page == NULL)

@@ -66,7 +66,7 @@ static int api_groups_check(struct runtime *rt, const char *function, const char
 {
     if (*scope == NULL)
         *scope = "pg";
-    else if (strcmp(*scope, "mesh") == 0) /* the membership has this name, and would end the link at a pg message */
+    else if (strcmp(*scope, "mesh") == 0) /* the membership uses this name, and a pg message would end the link */
         *scope = "mesh_pg";
     if (group.data == NULL)
         return MESH_EINVAL;

@@ -33,7 +33,8 @@ int mesh_roll_backf_args(struct mesh_pattern *site, mesh_process *self, int stat
 {
     LOCAL_BUF(buf);
     const int rc = mesh_build_compiled(site, NULL, &buf, pattern, args, count);
-    const mesh_term malformed = {.len = 1}; /* the step fails even if the handler ignores the result */
+    /* If the build fails, this term makes the step fail, even if the handler ignores the result. */
+    const mesh_term malformed = {.len = 1};
     return mesh_roll_back(self, status, rc == MESH_OK ? mesh_buf_term(&buf) : malformed);
 }
 

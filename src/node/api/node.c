@@ -58,7 +58,7 @@ static int api_node_check_options(const mesh_node_options *o)
     return api_node_check_name(o->name);
 }
 
-/* There is no node yet whose log could explain the refusal, so it goes to standard error. */
+/* Logs why a node cannot start. The node has no log yet, so the message goes to standard error. */
 static int api_node_refuse_start(const char *why)
 {
     struct logger standard_error;
@@ -118,7 +118,7 @@ const char *mesh_node_name(const mesh_node *node)
     return is_live(node) ? node->runtime.name : NULL;
 }
 
-/* node may be NULL. */
+/* Checks that the node, which may be NULL, has the store that a module needs. */
 static int api_node_check_store(const mesh_node *node, const mesh_module *module, mesh_reason *why)
 {
     if (node == NULL || node->durable.store != NULL)

@@ -87,7 +87,7 @@ int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_reason *wh
     struct posts_reclaim_request request = {mesh_str(reclaim->capability), mesh_str(reclaim->module),
                                             .with_numbers = reclaim->ids_are_retired, .deletes = reclaim->deletes,
                                             .require_no_nodes = serving_require_none};
-    if (reclaim->deletes) /* refuse now, and not after the long scan */
+    if (reclaim->deletes) /* refuse now if nodes are serving, and not only after the long scan */
         rc = serving_require_none(store, why);
     if (rc == MESH_OK)
         rc = posts_reclaim(store, &request, why);

@@ -26,7 +26,8 @@ static int plugin_check_entry(const mesh_plugin *p, struct plugin_fault *fault)
     if (p->magic != MESH_PLUGIN_MAGIC)
         return plugin_reject(fault, MESH_PLUGIN_OTHER_SIZE,
                              "its " MESH_PLUGIN_SYMBOL " does not begin with MESH_PLUGIN_MAGIC");
-    if (plugin_check_version(p->version, fault) != MESH_OK) /* the table may be that of a stale object or a library */
+    /* The table may come from a stale object file or a library. */
+    if (plugin_check_version(p->version, fault) != MESH_OK)
         return MESH_EPLUGIN;
     if (p->size != sizeof *p)
         return plugin_reject(fault, MESH_PLUGIN_OTHER_SIZE,
@@ -164,7 +165,7 @@ static int plugin_add(mesh_node *node, const char *path, const char *name, const
     return MESH_OK;
 }
 
-/* Makes a path independent of the working directory, if that has a name. Symbolic links remain, so that a reload
+/* Makes a path independent of the working directory, if getcwd can name that. Symbolic links remain, so that a reload
  * follows them again. */
 static void plugin_make_absolute(const char *name, char path[2 * PATH_MAX])
 {

@@ -87,7 +87,8 @@ static int plugin_reload_check_kept(const struct plugin_reload *r, const struct 
     return MESH_OK;
 }
 
-/* Loads the changed files and reads all tables. The canary runs it too, so it takes no lock of the node. */
+/* Loads the changed files and reads all tables. It takes no lock of the node, because the child process that tries the
+ * files first (the canary) runs it too. */
 static int plugin_reload_open(struct plugin_reload *r, struct canary_result *result)
 {
     for (result->at = 0; result->at < r->count; result->at++) {

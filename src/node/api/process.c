@@ -23,7 +23,7 @@
 #include "node/api/check.h"
 #include "node/core/node.h"
 
-/* 30 years. A longer delay is a time since 1970 by mistake. */
+/* The longest delay, which is 30 years. A longer one is a time since 1970 that was passed by mistake. */
 #define API_PROCESS_DELAY_MAX_MS (UINT64_C(10958) * 86400000)
 
 mesh_node *mesh_process_node(const mesh_process *self)

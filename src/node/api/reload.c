@@ -36,7 +36,7 @@ struct reload_check {
     const char *name;
     struct module_version *serving; /* NULL if the module is new */
     mesh_term running, next;        /* the schemas of the running and the new code */
-    mesh_buf *known;                /* the texts of the running code's differences, each with its NUL */
+    mesh_buf *known;                /* the texts of the differences that the running code has too, each with its NUL */
     bool may_refuse, misreads;
     int rc;
     mesh_reason *refusal; /* the reload's first refusal, or empty */
@@ -156,7 +156,7 @@ static int reload_check_module(struct reload_check c, const mesh_module *definit
     else
         reload_check_against_versions(&c);
     schema_advise(c.running, reload_check_note_known, &c);
-    if (rc == MESH_OK && c.rc == MESH_OK && !c.misreads) /* the advice would pin the wrong tags */
+    if (rc == MESH_OK && c.rc == MESH_OK && !c.misreads) /* after a misread, advice would pin the wrong tags */
         schema_advise(c.next, reload_check_report, &c);
     return rc ? rc : c.rc;
 }

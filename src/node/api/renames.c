@@ -21,7 +21,7 @@
 
 struct renames_check {
     mesh_node *node;
-    const mesh_module *module; /* that is being registered; NULL if capabilities are */
+    const mesh_module *module; /* the module that is being registered; NULL if capabilities are being registered */
     const mesh_module *const *batch;
     size_t count;
     int rc;
@@ -43,7 +43,7 @@ static bool renames_has_capability(mesh_node *node)
     return cap != NULL;
 }
 
-/* Whether the store has a record of a module, if only of its name. A failure counts as one. */
+/* Whether the store has a record of a module, even if only of its name. A failed read counts as a record. */
 static bool renames_is_recorded(mesh_node *node, const char *module)
 {
     struct schema_rows rows;

@@ -1,4 +1,4 @@
-/* Refuses a registration that would leave saved data behind under a former name, and serve defaults in its place.
+/* Refuses a registration that would leave saved data behind under a former name, and serve defaults instead.
  *
  * Data looks renamed if a field, a table or a module is gone, and one that the store has never recorded is new. So a
  * mere removal passes, and so does a return to an earlier build. The functions block. They refuse

@@ -22,7 +22,8 @@
 #include "node/core/node.h"
 
 /* Whether a reply is from a BEAM node, or from a module that is plain on this node. A node whose link has just ended
- * counts as a BEAM node, so that a doubt fails the call. A module that only other C nodes serve counts as typed. */
+ * counts as a BEAM node, so that the call fails in case of doubt. A module that only other C nodes serve counts as
+ * typed. */
 static bool replies_is_untyped(const mesh_result *reply)
 {
     const struct message *m = result_message(reply);

@@ -45,7 +45,7 @@ int mesh_store_stats_read(mesh_node *node, mesh_store_stats *stats)
 /* Appends a hint if file descriptors have run out, which the errors of SQLite and libpq do not reveal. */
 static void api_store_explain_fd_limit(mesh_reason *why)
 {
-    enum { API_STORE_DESCRIPTORS = 20 }; /* more than any store opens */
+    enum { API_STORE_DESCRIPTORS = 20 }; /* more descriptors than any store opens */
     const int error = descriptors_probe(API_STORE_DESCRIPTORS);
     const size_t len = strlen(why->text);
     if (descriptors_exhausted(error))

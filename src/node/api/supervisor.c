@@ -103,9 +103,9 @@ static struct coroutine *api_supervisor_coroutine_of(const struct runtime *rt, u
     return callback_of(rt, number) != IN_RUNTIME ? coroutine_here() : NULL;
 }
 
-/* Prepares to register a local or global name, and reports one that only init registers. Returns false if the process
- * has kept the name through a replaced state, or is typed and may have got it back at its start. c: its coroutine, or
- * NULL. incumbent: the process that has the name, or 0. */
+/* Prepares to register a local or global name, and reports a name that only init registers. Returns false if the
+ * process has the name already, because it has kept it through a replaced state, or is typed and may have got it back
+ * at its start. c is the process's coroutine, or NULL. `incumbent` is the process that has the name, or 0. */
 static bool api_supervisor_prepare_name(const struct coroutine *c, uint64_t incumbent)
 {
     if (c == NULL)

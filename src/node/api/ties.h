@@ -4,7 +4,8 @@
 
 #include "actor/runtime/ties/ties.h"
 
-/* Like ties_note, for a topic or a local name, and for a group. MESH_ENOMEM: the change will not be saved. */
+/* These are like ties_note: the first for a topic or a local name, the second for a group. After MESH_ENOMEM, the
+ * change will not be saved. */
 int api_ties_note_text(struct coroutine *c, enum tie_type type, mesh_bytes text, bool is_made);
 int api_ties_note_group(struct coroutine *c, const char *scope, mesh_term group, bool is_made);
 

@@ -21,13 +21,14 @@
 #include "node/core/node.h"
 #include "node/storage/quarantine_store.h"
 
-/* Returns false if the step has not ended by its deadline. */
+/* Runs one step on a thread of its own. Returns false if the step has not ended by its deadline. */
 static bool emergency_step(struct mesh_node *node, void (*step)(void *node), enum crash_deadline which)
 {
     return crash_run_until(&node->runtime, step, node, crash_deadline_ns(&node->runtime, which));
 }
 
-/* Hands the processes to peers. Returns early only on success, if that is pointless, or if a normal stop gave up. */
+/* Hands the processes to peers. Returns early only on success, if a hand-off is pointless, or if a normal stop has
+ * given up. */
 static void emergency_hand_over(void *arg)
 {
     struct mesh_node *node = arg;

@@ -97,7 +97,8 @@ static enum mesh_health_state health_check_lease(struct mesh_node *node, mesh_re
     return health_explain(MESH_HEALTH_LEASE_EXPIRED, why, "the node was paused, and waits for its peers to answer");
 }
 
-/* Says in `why`, before the store's own reason, that the node has ceded shards. That lasts longer than the failure. */
+/* If the node has ceded shards, says so in `why`, before the store's own reason. The shards stay ceded for longer than
+ * the store's failure lasts. */
 static enum mesh_health_state health_add_ceded(struct membership *m, enum mesh_health_state state, mesh_reason *why)
 {
     struct cluster_health c;

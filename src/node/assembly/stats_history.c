@@ -52,7 +52,7 @@ struct stats_history {
     uint64_t last_ns;     /* time of the last sample, or of creation */
     uint64_t calls, errors;
     struct stats_histograms times; /* calls, errors and times are the totals at last_ns */
-    size_t count;                  /* samples ever taken; indexes the ring */
+    size_t count;                  /* the number of samples ever taken; indexes the ring buffer */
     struct stats_sample samples[STATS_HISTORY_SAMPLES];
 };
 

@@ -18,7 +18,8 @@ void stats_history_destroy(struct stats_history *p);
 /* Takes a sample if one is due; call it more often than STATS_HISTORY_EVERY_MS. now_ns is from clock_now_ns. */
 void stats_history_tick(struct stats_history *p, uint64_t now_ns);
 
-/* Encodes the samples of the last `seconds` into an empty buffer, as shown above. Errors: MESH_ENOMEM. */
+/* Encodes the samples of the last `seconds` into an empty buffer, in the form that stats_history.c describes. Errors:
+ * MESH_ENOMEM. */
 int stats_history_put(struct stats_history *p, uint32_t seconds, mesh_buf *out);
 
 #endif

@@ -47,15 +47,15 @@ struct vitals {
     pthread_mutex_t samples_lock;                 /* taken before the runtime's locks */
     struct vitals_sample samples[VITALS_SAMPLES]; /* the newest first */
 
-    pthread_mutex_t lock; /* a leaf; guards the fields below */
-    size_t loss_count;    /* lost peers ever recorded; indexes the ring */
+    pthread_mutex_t lock; /* a leaf lock; guards the fields below */
+    size_t loss_count;    /* the number of lost peers ever recorded; indexes the ring buffer */
     struct vitals_loss {
         char node[MESH_NAME_SIZE];
         uint32_t creation;
         uint64_t at_ns;
         bool is_back, has_survived;
     } losses[VITALS_LOSSES];
-    mesh_buf missing, apart; /* the reply's lists of these names; each may be empty */
+    mesh_buf missing, apart; /* the reply's lists `missing` and `apart`; either buffer may be empty */
     struct vitals_report {
         char name[MESH_NAME_SIZE]; /* "" if the entry is unused */
         mesh_buf term;
@@ -248,7 +248,8 @@ static int vitals_put_lost_data(const struct runtime *rt, const struct vitals_sa
     return items_finish(&items, out);
 }
 
-/* Returns how much a total has risen, or 0: a total can fall, since a removed capability's counters leave it. */
+/* Returns how much a total has risen, or 0: a total can fall, since it no longer includes the counters of a removed
+ * capability. */
 static uint64_t vitals_increase(uint64_t then, uint64_t now)
 {
     return now > then ? now - then : 0;

@@ -119,7 +119,7 @@ static void beam_unlist(struct beam_actor *a)
         return;
     id_table_remove(&a->beams->actors, id_table_stripe_of(&a->beams->actors, a->hash), &a->entry);
     a->listed = false;
-    atomic_fetch_sub_explicit(&a->refs, 1, memory_order_relaxed); /* not the last: the caller holds one */
+    atomic_fetch_sub_explicit(&a->refs, 1, memory_order_relaxed); /* not the last reference: the caller holds one */
 }
 
 static struct beam_monitor beam_take_monitor(struct beam_actor *a)

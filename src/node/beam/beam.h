@@ -50,15 +50,16 @@ struct request;
 struct worker;
 
 enum {
-    BEAM_KNOWN_MAX = 65536, /* cached pids */
+    BEAM_KNOWN_MAX = 65536, /* the default for the most pids that are cached */
     /* Back-off while a shard's owner is absent: doubles from the first value to the second. */
     BEAM_RETRY_MS = 10,
     BEAM_RETRY_MAX_MS = 320,
-    BEAM_WINDOW_CASTS = 128,   /* unconfirmed casts at one peer's shard owners (beam_requests.c) */
-    BEAM_CAST_WAIT_MS = 60000, /* for the actor's earlier requests, each of which may take the owner 5 s */
+    BEAM_WINDOW_CASTS = 128, /* the most unconfirmed casts at one peer's shard owners (beam_requests.c) */
+    /* How long a cast waits behind the actor's earlier requests, each of which may take the shard's owner 5 s. */
+    BEAM_CAST_WAIT_MS = 60000,
 };
 
-/* known_max: size of the pid cache; 0 for BEAM_KNOWN_MAX. */
+/* Creates the client. known_max is the size of the pid cache, or 0 for BEAM_KNOWN_MAX. */
 struct beams *beams_create(struct membership *m, uint32_t known_max);
 
 /* Call after all requests and links have ended, before runtime_fini. NULL is allowed. */

@@ -18,7 +18,7 @@
 
 /* ---- completing a request ---- */
 
-/* number and place identify the actor that replied, as in ticket_end. */
+/* Completes a request with its outcome. `number` and `place` identify the actor that replied, as in ticket_end. */
 static void beam_finish(struct membership *m, struct worker *w, struct request *q, const struct beam_outcome *o,
                         uint64_t number, struct block *place)
 {
@@ -112,7 +112,8 @@ static void beam_learn_pid(const struct request *q, mesh_term pid)
     }
 }
 
-/* down: the exit reason of the erpc process that called the owner. res: from pending_reclaim. */
+/* Handles the result of a request to a shard's owner. `down` is the exit reason of the erpc process that called the
+ * owner, and `res` is from pending_reclaim. */
 static void beam_on_owner(struct worker *w, struct request *q, const struct reservation *res, mesh_term down)
 {
     struct membership *m = res->link->m;
@@ -209,7 +210,7 @@ static void beam_on_check(struct node_link *link, struct worker *w, uint64_t num
 {
     struct beam_actor *a = beam_find_monitored(link, number);
     mesh_term pid;
-    if (a == NULL) /* its DOWN arrived first, or it was evicted */
+    if (a == NULL) /* the actor's DOWN arrived first, or the actor was evicted */
         return;
     if (mesh_match(result, "{_, :return, [{_, ~t, _}]}", &pid) != MESH_OK || !beam_cache_pid(a, pid)) {
         const bool lives = mesh_match(result, "{_, :return, :true}") == MESH_OK;
@@ -230,7 +231,7 @@ static void beam_on_exit(struct node_link *link, struct worker *w, uint64_t numb
     struct list sent;
     if (a == NULL)
         return;
-    reply_batches_flush(&link->m->replies, w); /* deliver its last replies first */
+    reply_batches_flush(&link->m->replies, w); /* deliver the actor's last replies first */
     list_init(&sent);
     beam_lock(a);
     beam_take_all(a, &a->direct, &sent);

@@ -37,7 +37,8 @@ void beam_take_all(const struct beam_actor *a, const struct list *from, struct l
     }
 }
 
-/* Whether an actor's next request must wait for an answer, a back-off or the window. Requires the lock. */
+/* Whether an actor's next request must wait for an answer, the end of a back-off, or room in the window of casts.
+ * Requires the lock. */
 static bool beam_is_blocked(const struct beam_actor *a)
 {
     return a->at_owner != NULL || a->checking || a->pausing || a->throttled;
@@ -71,7 +72,8 @@ void beam_detach(struct request *q)
         return;
     const bool in_window = q->cast && q->stage == BEAM_STAGE_OWNER;
     if (q->cast && q->stage != BEAM_STAGE_NONE) {
-        q->deadline_ns = clock_now_ns() + (uint64_t)CAST_WAIT_MS * 1000000; /* in case it is rerouted */
+        /* A new deadline, in case the cast is rerouted. */
+        q->deadline_ns = clock_now_ns() + (uint64_t)CAST_WAIT_MS * 1000000;
         beam_uncount_cast(a->beams);
     }
     beam_lock(a);
@@ -120,14 +122,15 @@ static bool beam_window_enter(struct beam_actor *a, bool has_waited)
 static void beam_window_prefer(struct beam_actor *a)
 {
     spin_lock(&a->beams->lock);
-    if (a->in_window.next != NULL) { /* otherwise it is being admitted */
+    if (a->in_window.next != NULL) { /* otherwise the actor is already being admitted */
         list_remove(&a->in_window);
         list_append(a->window->throttled.next, &a->in_window);
     }
     spin_unlock(&a->beams->lock);
 }
 
-/* Dequeues the next actor if there is room, with the queue's reference. Otherwise ends the admission. */
+/* Dequeues the next throttled actor if the window has room, and returns it with the queue's reference. Otherwise clears
+ * window->admitting and returns NULL. */
 static struct beam_actor *beam_window_next(struct beams *b, struct beam_window *window)
 {
     struct beam_actor *a = NULL;
@@ -165,11 +168,12 @@ struct beam_decision {
     int error; /* MESH_EMOVED if the link is down, or MESH_EBUSY */
     bool cast;
     struct send_options opts;
-    struct block *pid; /* BEAM_STAGE_DIRECT: holds a reference */
-    uint64_t due_ns;   /* for runner_wake_at */
+    struct block *pid; /* for BEAM_STAGE_DIRECT: the actor's encoded pid; holds a reference */
+    uint64_t due_ns;   /* the time to pass to runner_wake_at */
 };
 
-/* first: the request was at the head of the queue, and the calling thread is in beam_advance. */
+/* Chooses whether a request is queued, sent to the owner or sent directly. `first` means that the request was at the
+ * head of the queue, and that the calling thread is in beam_advance. */
 static enum beam_stage beam_choose_stage(const struct beam_actor *a, bool first)
 {
     bool turn = first || (list_is_empty(&a->waiting) && !a->sending);
@@ -185,7 +189,7 @@ static void beam_accept_cast(struct beam_actor *a, struct request *q, bool has_w
         d->stage = BEAM_STAGE_QUEUED;
     if (!has_waited)
         atomic_fetch_add_explicit(&a->beams->casts, 1, memory_order_relaxed);
-    if (a->throttled) /* the deadlines of the casts in the window bound its wait */
+    if (a->throttled) /* the wait is bounded by the deadlines of the casts in the window */
         q->deadline_ns = 0;
     else if (!has_waited || q->deadline_ns == 0)
         q->deadline_ns = clock_now_ns() + (uint64_t)BEAM_CAST_WAIT_MS * 1000000;
@@ -221,7 +225,7 @@ static int beam_insert(struct beam_actor *a, struct request *q, const struct res
     return MESH_EMOVED;
 }
 
-/* Takes a reference to `a`, which beam_execute drops. */
+/* Decides how a request is sent, and sets *d. Takes a reference to `a`, which beam_execute drops. */
 static void beam_decide(struct beam_actor *a, struct worker *w, struct request *q, const struct reservation *res,
                         bool first, struct beam_decision *d)
 {
@@ -277,7 +281,8 @@ static int beam_send_to_actor(struct beam_actor *a, struct worker *w, struct req
     return MESH_OK;
 }
 
-/* message is from beam_write_direct. MESH_OK takes ownership of q; after an error, q is detached from the actor. */
+/* Executes a decision. `message` is from beam_write_direct. MESH_OK takes ownership of q; after an error, q is detached
+ * from the actor. */
 static int beam_execute(struct beam_actor *a, struct worker *w, struct request *q, const struct reservation *res,
                         const struct beam_decision *d, mesh_term message)
 {
@@ -394,7 +399,8 @@ static bool beam_has_moved(const struct beam_actor *a)
     return !stays;
 }
 
-/* A request that was rerouted to the same peer could be overtaken by new ones. */
+/* The requests stay in this queue unless the shard has moved, because new requests could overtake one that is rerouted
+ * to the same peer. */
 void beam_advance_or_reroute(struct beam_actor *a)
 {
     struct list moved;

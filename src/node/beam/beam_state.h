@@ -22,48 +22,48 @@ struct block;
 /* A request's state at its actor. Written by the thread that owns the request. */
 enum beam_stage {
     BEAM_STAGE_NONE,
-    BEAM_STAGE_QUEUED, /* not sent yet; in actor->waiting */
-    BEAM_STAGE_OWNER,  /* sent to the shard's owner; actor->at_owner */
-    BEAM_STAGE_DIRECT, /* a call that was sent to the actor; in actor->direct */
+    BEAM_STAGE_QUEUED, /* the request is not sent yet, and is in actor->waiting */
+    BEAM_STAGE_OWNER,  /* the request was sent to the shard's owner, and is actor->at_owner */
+    BEAM_STAGE_DIRECT, /* the request is a call that was sent to the actor, and is in actor->direct */
 };
 
 struct beam_monitor {
     uint64_t number;   /* 0 if there is no monitor */
-    struct block *pid; /* the encoded pid, reference-counted; NULL also while it is looked up */
+    struct block *pid; /* the actor's encoded pid, reference-counted; NULL without a monitor, or during the lookup */
 };
 
-/* The casts at one peer's shard owners. Guarded by beams->lock. */
+/* The flow control of the unconfirmed casts at one peer's shard owners. Guarded by beams->lock. */
 struct beam_window {
     uint32_t casts;
-    bool admitting;        /* a thread is taking actors from the queue */
-    struct list throttled; /* actors by in_window, each with a reference */
+    bool admitting;        /* a thread is taking actors from `throttled` */
+    struct list throttled; /* the actors that wait for room, linked by in_window; holds a reference to each */
 };
 
 /* Local entry for an actor on a BEAM node, keyed by link, capability, module and id. References are held by each
  * request, the table, the monitor's slot, the back-off list and each thread that works on it. */
 struct beam_actor {
     struct id_table_entry entry; /* must be first */
-    struct beams *beams;         /* immutable, like the next five */
+    struct beams *beams;         /* immutable, like the next four fields */
     struct beam_window *window;
     uint64_t hash;
     struct node_link *link; /* holds a reference */
-    uint64_t order;         /* send_options.order of its messages */
+    uint64_t order;         /* the send_options.order of the messages to the actor */
 
     _Atomic uint32_t refs;
-    _Atomic bool used; /* reference bit for eviction */
+    _Atomic bool used; /* the reference bit of the CLOCK eviction */
 
     /* Guarded by the stripe's lock. */
-    bool listed;              /* in the table */
-    bool known;               /* alive and monitored: requests go directly */
+    bool listed;              /* the entry is in the table */
+    bool known;               /* the actor is alive and monitored, so requests go to it directly */
     bool checking;            /* a lookup of the pid or a liveness check is in flight */
     bool sending;             /* a thread is in beam_advance */
-    bool pausing;             /* backing off until resume_ns; in beams->pausing */
-    bool throttled;           /* waits for room in the window */
+    bool pausing;             /* the actor backs off until resume_ns, and is in beams->pausing */
+    bool throttled;           /* the actor waits for room in the window of casts */
     struct request *at_owner; /* the request in flight to the owner, or NULL */
-    struct list waiting;      /* unsent requests, by of_actor, oldest first */
-    struct list direct;       /* requests in flight to the actor, by of_actor */
+    struct list waiting;      /* the unsent requests, oldest first; linked by of_actor */
+    struct list direct;       /* the requests in flight to the actor; linked by of_actor */
     struct beam_monitor monitor;
-    uint64_t number; /* of its pid */
+    uint64_t number; /* the number in the actor's pid */
 
     /* Guarded by beams->lock. */
     struct beam_actor *next_pausing;
@@ -78,17 +78,17 @@ struct beams {
     /* Immutable. */
     struct membership *m;
     uint32_t known_max;
-    mesh_buf self, leader; /* PIDS_REQUESTS and the services' group leader, encoded */
+    mesh_buf self, leader; /* the encoded pids of PIDS_REQUESTS and of the services' group leader */
 
     struct id_table actors;
 
     struct spin lock;                                /* leaf lock; guards the fields up to `pausing` */
-    struct beam_window windows[CLUSTER_MEMBERS_MAX]; /* by peer slot */
-    struct handle_table slots;                       /* the monitors' actors, each with a reference */
+    struct beam_window windows[CLUSTER_MEMBERS_MAX]; /* indexed by peer slot */
+    struct handle_table slots;                       /* the monitored actors, by monitor; holds a reference to each */
     uint32_t cursor;                                 /* the slot that eviction examined last */
-    struct beam_actor *pausing;                      /* actors in back-off, by next_pausing */
+    struct beam_actor *pausing;                      /* the actors that are backing off; linked by next_pausing */
 
-    _Atomic uint32_t casts; /* whose stage is not BEAM_STAGE_NONE */
+    _Atomic uint32_t casts; /* the number of casts whose stage is not BEAM_STAGE_NONE */
 };
 
 /* ---- beam.c ---- */
@@ -122,8 +122,8 @@ static inline void beam_unlock(const struct beam_actor *a)
     id_table_unlock(id_table_stripe_of(&a->beams->actors, a->hash));
 }
 
-/* Unlocks an entry whose state has changed, to which the caller holds a reference. Removes it from the table if it is
- * unused, and ends its monitor if that is. */
+/* Unlocks an entry whose state has changed. The caller must hold a reference to it. Removes the entry from the table if
+ * it is no longer used, and ends its monitor if that is no longer needed. */
 void beam_unlock_changed(struct beam_actor *a);
 
 /* Demonitors and frees a detached monitor, unless its number is 0. Call without a lock. */
@@ -177,7 +177,7 @@ int beam_write_owner(const struct beams *b, const struct request *q, uint64_t nu
 /* The send functions return the transport's errors. Call them without a lock. */
 int beam_send_direct(const struct beam_actor *a, mesh_term pid, mesh_term message, struct send_options opts);
 int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments, uint8_t rank);
-/* Send a lookup of the pid of q's actor, or a liveness check. number is that of the actor's monitor. */
+/* These send a lookup of the pid of q's actor, and a liveness check. `number` is the number of the actor's monitor. */
 int beam_send_lookup(const struct request *q, uint64_t number);
 int beam_send_check(const struct beam_actor *a, mesh_term pid, uint64_t number);
 /* Sends a monitor or, with `end`, a demonitor. Closes the link if that fails. */

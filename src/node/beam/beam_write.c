@@ -58,7 +58,8 @@ int beam_write_owner(const struct beams *b, const struct request *q, uint64_t nu
     return rc == MESH_EINVAL ? MESH_EBADNAME : rc; /* names from a C peer are not validated earlier */
 }
 
-/* rank: as in struct send_options. The pid cache and the pending-call table bound the forced messages. */
+/* Sends a control message; `rank` is as in struct send_options. The pid cache and the pending-call table bound the
+ * number of forced messages. */
 static int beam_send_control(const struct beam_actor *a, const struct control *c, uint8_t rank)
 {
     return a->beams->m->transport.ops->send_control(a->link->peer, c, (struct send_options){a->order, .rank = rank});

@@ -9,7 +9,7 @@
 #include "node/core/membership.h"
 
 struct yields_waiter {
-    struct list in; /* in membership->yields */
+    struct list in; /* links the waiter into membership->yields */
     uint64_t until_ns;
     struct yield_shards *sets; /* each has one allocation: the bits, then the capability's name */
     size_t count;
@@ -42,7 +42,7 @@ static void yields_free(struct yields_waiter *y)
     free(y);
 }
 
-/* Requires the lock. */
+/* Whether the processes of all the yielded shards have ended. Requires the lock. */
 static bool yields_is_vacant(const struct membership *m, const struct yields_waiter *y)
 {
     for (size_t i = 0; i < y->count; i++)

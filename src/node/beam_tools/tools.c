@@ -32,10 +32,10 @@ struct feed {
 struct tools {
     struct functions *functions;
     struct tools_sources sources;
-    uint64_t last[TOOL_TOTAL_COUNT]; /* under the services' lock */
+    uint64_t last[TOOL_TOTAL_COUNT]; /* the previous totals of tool_since; guarded by the services' lock */
     size_t count;
     struct tools_entry *entries; /* `count` entries */
-    struct spawn_function *rows; /* likewise */
+    struct spawn_function *rows; /* `count` rows, one for each entry */
 
     pthread_mutex_t lock; /* a leaf lock; protects the fields below */
     pthread_cond_t ended;

@@ -40,17 +40,18 @@ struct tools_sources {
     uint64_t (*self)(void *context);
 };
 
-/* f runs the slow functions and must outlive the result. */
+/* Creates the tool functions. `f` runs the slow ones, and must outlive the result. */
 struct tools *tools_create(struct functions *f, const struct tools_sources *sources);
 
 /* Returns the table, which is valid until tools_destroy. */
 const struct spawn_function *tools_table(const struct tools *t, size_t *count);
 
-/* Handle a message to a call's pid (empty for an exit signal), and a disconnect. Both require the services' lock. */
+/* These handle a message to a call's pid (empty for an exit signal), and the end of a peer's link. Both require the
+ * services' lock. */
 void tools_on_message(struct tools *t, mesh_bytes peer, uint64_t number, mesh_term message);
 void tools_peer_down(struct tools *t, mesh_bytes peer);
 
-/* Elixir's Process.whereis, [Name]: a pid or nil. */
+/* Implements Elixir's Process.whereis(Name), which returns a pid or nil. */
 enum spawn_outcome tools_whereis(struct tools *t, const struct spawn_call *call, mesh_buf *result);
 
 /* Call after the runtime has stopped. Accepts NULL. */

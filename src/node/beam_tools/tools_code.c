@@ -4,7 +4,7 @@
 
 #include <mesh/version.h>
 
-/* [Module]. */
+/* Whether the module that the first argument names exists. */
 static bool tools_code_has(const struct tool_call *q)
 {
     mesh_bytes module;

@@ -80,7 +80,7 @@ static int dashboard_put_environment(mesh_term keys, mesh_buf *out)
     return items_finish(&list, out);
 }
 
-/* [EnvironmentKeys, Application]. */
+/* The arguments are [EnvironmentKeys, Application]. */
 static enum spawn_outcome dashboard_info(const struct tool_call *q, mesh_buf *result)
 {
     LOCAL_BUF(usage);
@@ -116,10 +116,10 @@ struct dashboard_selection {
     const struct tool_call *q;
     enum dashboard_key by;
     bool ascending;
-    mesh_bytes search; /* lower case; NULL data matches all */
+    mesh_bytes search; /* the search text, in lower case; NULL data matches all processes */
     uint32_t limit;
-    mesh_busy_processes *busy;  /* NULL if unavailable */
-    struct dashboard_row *rows; /* room for twice the limit */
+    mesh_busy_processes *busy;  /* the busiest processes, or NULL if they are unavailable */
+    struct dashboard_row *rows; /* the candidates; there is room for twice `limit` */
     size_t count;
     uint64_t found;
 };
@@ -241,7 +241,7 @@ static int dashboard_put_processes(const struct dashboard_selection *c, mesh_buf
     return rc ? rc : mesh_build(result, "{~t, ~u, %{}}", rows, c->search.data != NULL ? c->found : runtime_live(rt));
 }
 
-/* [Search, SortBy, Direction, Limit, PreviousState]. */
+/* The arguments are [Search, SortBy, Direction, Limit, PreviousState]. */
 static enum spawn_outcome dashboard_processes(const struct tool_call *q, mesh_buf *result)
 {
     struct dashboard_selection c = {.q = q, .by = DASHBOARD_MEMORY};
@@ -258,7 +258,7 @@ static enum spawn_outcome dashboard_processes(const struct tool_call *q, mesh_bu
     else if (mesh_match(by, ":reductions_diff") == MESH_OK || mesh_match(by, ":reductions") == MESH_OK)
         c.by = DASHBOARD_WORK;
     c.ascending = bytes_equal(direction, mesh_str("asc"));
-    (void)busiest_list(&q->node->runtime, &c.busy); /* on failure all appear idle */
+    (void)busiest_list(&q->node->runtime, &c.busy); /* on failure, all processes appear idle */
     c.rows = must_calloc(2 * (size_t)c.limit, sizeof *c.rows);
     dashboard_select(&c);
     const int rc = dashboard_put_processes(&c, result);
@@ -389,7 +389,7 @@ static enum spawn_outcome dashboard_os_mon(const struct tool_call *q, mesh_buf *
 
 /* ---- the other pages --------------------------------------------------------------------------------------------- */
 
-/* [Search, SortBy, Direction, Limit]. */
+/* The arguments are [Search, SortBy, Direction, Limit]. */
 static enum spawn_outcome dashboard_applications(const struct tool_call *q, mesh_buf *result)
 {
     static const char about[] = "mesh, virtual actors by capability";
@@ -401,7 +401,7 @@ static enum spawn_outcome dashboard_applications(const struct tool_call *q, mesh
                                  "{:version, \"" MESH_VERSION_STRING "\"}, {:state, :started}, {:tree?, false}]], 1}");
 }
 
-/* [PreviousState]. */
+/* The arguments are [PreviousState]. */
 static enum spawn_outcome dashboard_allocators(const struct tool_call *q, mesh_buf *result)
 {
     const struct tool_memory m = tool_read_memory(q->node);

@@ -18,7 +18,7 @@ struct tool_call {
     mesh_bytes peer; /* the calling node */
     uint64_t self;   /* the pid number that the caller associates with this call */
     mesh_term args;  /* a proper list of `arity` terms */
-    mesh_term first; /* the first of them, if there is one */
+    mesh_term first; /* the first argument, if there is one */
 };
 
 typedef enum spawn_outcome (*tool_fn)(const struct tool_call *q, mesh_buf *result);
@@ -73,7 +73,7 @@ void tool_close_feed(const struct tool_call *q);
 
 /* ---- names (tools_names.c) ---- */
 
-/* [Name]: the pid of the process, or the atom `missing`. */
+/* Looks up the name in the arguments [Name]. The result is the pid of the process, or the atom `missing`. */
 enum spawn_outcome tool_whereis(const struct tool_call *q, const char *missing, mesh_buf *result);
 
 /* ---- statistics (tools_statistics.c) ---- */

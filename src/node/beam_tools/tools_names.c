@@ -18,7 +18,7 @@ static enum spawn_outcome tools_node(const struct tool_call *q, mesh_buf *result
     return outcome_of(mesh_put_atom(result, mesh_str(q->node->runtime.name)), result);
 }
 
-/* [Pid | Reference | Port]. */
+/* The argument is a pid, a reference or a port. */
 static enum spawn_outcome tools_node_of(const struct tool_call *q, mesh_buf *result)
 {
     const mesh_bytes node = service_node(q->first);
@@ -63,7 +63,7 @@ static unsigned tools_parse_node_type(mesh_term by)
     return mesh_match(by, ":known") == MESH_OK ? TOOLS_VISIBLE | TOOLS_HIDDEN | TOOLS_THIS : 0;
 }
 
-/* [Type] or [[Type]]. */
+/* The argument is a node type, or a list of them. */
 static enum spawn_outcome tools_nodes_by(const struct tool_call *q, mesh_buf *result)
 {
     struct item_cursor types = items_of(q->first);
@@ -164,7 +164,7 @@ static uint64_t tools_parts_per_second(mesh_term unit)
     return mesh_match(unit, "~u", &parts) == MESH_OK && parts <= 1000000000 ? parts : 0;
 }
 
-/* [], or [Unit]. */
+/* Returns the time `ns` in the unit that the optional argument names, or else in nanoseconds. */
 static enum spawn_outcome tools_put_time(const struct tool_call *q, uint64_t ns, mesh_buf *result)
 {
     const uint64_t parts = q->first.len > 0 ? tools_parts_per_second(q->first) : 1000000000;

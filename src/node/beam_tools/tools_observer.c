@@ -52,7 +52,7 @@ static enum spawn_outcome observer_sys_info(const struct tool_call *q, mesh_buf 
     return outcome_of(items_finish(&list, result), result);
 }
 
-/* [ets | mnesia, Options]. */
+/* The arguments are [ets | mnesia, Options]. */
 static enum spawn_outcome observer_tables(const struct tool_call *q, mesh_buf *result)
 {
     if (mesh_match(q->args, "[:mnesia, _]") != MESH_OK)
@@ -127,7 +127,7 @@ static enum spawn_outcome observer_etop(const struct tool_call *q, mesh_buf *res
 
 enum { OBSERVER_MIN_MS = 100, OBSERVER_MAX_MS = 3600000 };
 
-/* [Pid, Ms]. */
+/* Parses the arguments [Pid, Ms]. */
 static bool observer_parse_feed(const struct tool_call *q, mesh_pid *to, uint32_t *ms)
 {
     return mesh_match(q->args, "[~p, ~u]", to, ms) == MESH_OK && *ms >= OBSERVER_MIN_MS && *ms <= OBSERVER_MAX_MS;

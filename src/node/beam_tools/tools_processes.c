@@ -46,7 +46,7 @@ mesh_bytes tool_module_of(const struct process_scan_entry *p, char text[TOOL_MOD
 struct tool_name_search {
     uint64_t number;
     size_t len;
-    char name[MESH_NAME_SIZE * 4]; /* an atom */
+    char name[MESH_NAME_SIZE * 4]; /* the name of an atom, in UTF-8 */
 };
 
 static void tool_match_name(void *context, mesh_bytes name, uint64_t number)
@@ -210,7 +210,7 @@ static bool tool_is_own(const struct tool_call *q, mesh_term term)
     return service_type(term) == MESH_TYPE_PID && bytes_equal(service_node(term), mesh_str(q->node->runtime.name));
 }
 
-/* The services live as long as the node. */
+/* Whether a term is the pid of one of the node's services, which live as long as the node. */
 static bool tool_is_service(const struct tool_call *q, mesh_term term)
 {
     mesh_pid pid;
@@ -245,9 +245,10 @@ static enum spawn_outcome tool_list_processes(const struct tool_call *q, mesh_bu
     ":error_handler, :priority, :group_leader, :total_heap_size, :heap_size, :stack_size, :reductions, "               \
     ":garbage_collection, :suspending]"
 
-enum { TOOL_ITEMS_MAX = 100 }; /* OTP has fewer */
+enum { TOOL_ITEMS_MAX = 100 }; /* OTP has fewer items than this */
 
-/* [Pid], [Pid, Item] or [Pid, [Item]]. The atom `missing` is the result for a dead process. */
+/* Implements process_info for the arguments [Pid], [Pid, Item] or [Pid, [Item]]. The atom `missing` is the result for a
+ * dead process. */
 static enum spawn_outcome tool_info(const struct tool_call *q, const char *missing, mesh_buf *result)
 {
     struct process_scan_entry p;

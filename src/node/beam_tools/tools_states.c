@@ -39,7 +39,7 @@ static enum spawn_outcome states_exit(const struct tool_call *q, const char *why
     return rc == MESH_OK ? SPAWN_EXIT : outcome_of(rc, result);
 }
 
-/* [Pid | Name], optionally followed by a timeout. */
+/* Calls a function of `sys`. The arguments are a pid or a name, and optionally a timeout. */
 static enum spawn_outcome states_call_sys(const struct tool_call *q, const char *function, mesh_buf *result)
 {
     struct process_scan_entry p;
@@ -90,7 +90,7 @@ static enum spawn_outcome states_start_appmon(const struct tool_call *q, mesh_bu
     return OUTCOME_BUILD(result, "{:ok, ~p}", &self);
 }
 
-/* {Root, [{Pid, Name}], [{Above, Below}], []}. */
+/* Builds the application's tree, as {Root, [{Pid, Name}], [{Above, Below}], []}. */
 static int states_put_tree(const struct tool_call *q, const mesh_pid *pid, mesh_buf *out)
 {
     mesh_names *names = NULL;

@@ -69,7 +69,7 @@ static enum spawn_outcome tool_memory_all(const struct tool_call *q, mesh_buf *r
     return outcome_of(tool_put_memory(q, result), result);
 }
 
-/* [Key] gives a value, and [[Key]] gives pairs in the order of the keys. */
+/* Implements erlang:memory/1. For one key it returns the value, and for a list of keys the pairs in that order. */
 static enum spawn_outcome tool_memory_of(const struct tool_call *q, mesh_buf *result)
 {
     struct item_cursor keys = items_of(q->first);

@@ -9,21 +9,21 @@
 
 #include "store/store.h"
 
-/* The options have been validated. */
+/* Exports a store's contents to `sink`. The options must have been validated. */
 int export_run(struct store *store, const mesh_transfer_options *options, mesh_record_sink sink, void *context,
                mesh_transfer_result *result, mesh_reason *why);
 
-/* store may be NULL in a dry run, and is then taken as empty. */
+/* Imports the records of `source`. In a dry run, `store` may be NULL, and is then taken as empty. */
 int import_run(struct store *store, const mesh_transfer_options *options, mesh_record_source source, void *context,
                mesh_transfer_result *result, mesh_reason *why);
 
-/* The processes that the options select, for store_id_matches. */
+/* Returns the pattern of the processes that the options select, for store_id_matches. */
 static inline struct store_id dump_selection(const mesh_transfer_options *options)
 {
     return (struct store_id){mesh_str(options->capability), mesh_str(options->module), options->id};
 }
 
-/* Stands in an export for the reserved capability of schema_rows.h. */
+/* The name that an export uses in place of the reserved capability of schema_rows.h. */
 #define DUMP_TYPES "mesh:types"
 
 #endif

@@ -15,7 +15,7 @@ struct export_job {
     struct records_space space;
     mesh_buf record;
     bool with_types;
-    bool has_anchor; /* the current process; its rows come in the order of their parts */
+    bool has_anchor; /* the current process has an anchor row; its rows come in the order of their parts */
 };
 
 static int export_on_row(void *context, const struct store_scanned *found)

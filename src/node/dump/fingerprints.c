@@ -55,7 +55,7 @@ static bool fingerprints_copy(const struct fingerprints *set, uint64_t bucket, u
         return true;
     }
     const off_t at = (off_t)(bucket * FINGERPRINTS_BUCKET_BYTES);
-    errno = ENOSPC; /* for a short write */
+    errno = ENOSPC; /* the error to report after a short write */
     return (writes ? pwrite(set->fd, slots, FINGERPRINTS_BUCKET_BYTES, at)
                    : pread(set->fd, slots, FINGERPRINTS_BUCKET_BYTES, at)) == FINGERPRINTS_BUCKET_BYTES;
 }

@@ -13,15 +13,16 @@
 
 /* A zeroed set is empty. */
 struct fingerprints {
-    uint64_t buckets; /* 0, or a power of two */
+    uint64_t buckets; /* the number of buckets: 0, or a power of two */
     uint64_t *memory; /* NULL if the table is a file */
     int fd;
 };
 
-/* Tests lower it. */
+/* The most bytes of a table in memory. It is a variable so that tests can lower it. */
 extern size_t fingerprints_memory_bytes;
 
-/* Adds a hash, whose bits must be uniform and unpredictable, and sets *is_new. MESH_ESYSTEM fills why. */
+/* Adds a hash, whose bits must be uniform and unpredictable, and sets *is_new. Errors: MESH_ESYSTEM, which sets
+ * *why. */
 int fingerprints_add(struct fingerprints *set, uint64_t hash, bool *is_new, mesh_reason *why);
 
 void fingerprints_fini(struct fingerprints *set);

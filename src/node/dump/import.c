@@ -97,13 +97,13 @@ static int import_refuse(struct import *im, uint64_t line)
     return MESH_EBADTERM;
 }
 
-/* The last process of the batch is complete. Writes the batch if it is full, or if `all`. */
+/* Call it when the batch's last process is complete. Writes the batch if it is full, or if `all` is set. */
 static int import_end_process(struct import *im, bool all)
 {
     const struct import_process *p = im->count > 0 ? &im->batch[im->count - 1] : NULL;
     if (p == NULL)
         return MESH_OK;
-    if (p->post > p->given.sent) { /* the next post would replace this one */
+    if (p->post > p->given.sent) { /* the process's next post would replace this one */
         reason_fail(im->why, "the process has a post %" PRIu64 ", but no \"sent\" record with at least that number",
                     p->post);
         return import_refuse(im, p->post_line);
@@ -129,7 +129,8 @@ static int import_begin_process(struct import *im, const struct records_row *r, 
     return MESH_OK;
 }
 
-/* A dry run does not add the schema for tables to an older database, so it cannot tell whether the import could. */
+/* Checks that the store can take a row of a table or a tag. A dry run skips this: it does not add the schema for tables
+ * to an older database, so it cannot tell whether the import could. */
 static int import_check_store(struct import *im, const struct store_row *row)
 {
     const char *lack = !im->options->dry_run && import_has_generation(row) ? store_lacks_tables(im->store) : NULL;
@@ -161,8 +162,8 @@ static int import_add_row(struct import *im, const struct records_row *r, uint64
     return rc == MESH_OK ? import_save_step(im, &im->batch[0]) : rc;
 }
 
-/* A record that needs the anchor implies it. A raw one does not: an earlier release exports the rows of forgotten
- * processes in that form. */
+/* Adds a row, and the process's anchor row if the row needs one. A raw record implies no anchor, because an earlier
+ * release exports the rows of forgotten processes in that form. */
 static int import_add_with_anchor(struct import *im, const struct records_row *r, uint64_t line)
 {
     struct import_process *p = &im->batch[im->count - 1];
@@ -219,7 +220,8 @@ static int import_add_record(struct import *im, mesh_term record, uint64_t line)
     return rc == MESH_OK ? import_add_with_anchor(im, &r, line) : rc;
 }
 
-/* After an error of the source, the batch is not written: its last process may lack records. */
+/* Reads and imports all records. After an error of the source, the current batch is not written, because its last
+ * process may lack records. */
 static int import_read(struct import *im, mesh_record_source source, void *context)
 {
     for (;;) {

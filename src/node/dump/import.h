@@ -24,62 +24,62 @@
 
 /* A batch is written when it reaches one of these limits. A process that reaches one alone is imported in steps. */
 enum { IMPORT_BATCH_PROCESSES = 4096, IMPORT_BATCH_BYTES = 8 << 20 };
-extern uint32_t import_batch_rows; /* tests lower it */
+extern uint32_t import_batch_rows; /* the limit on a batch's rows; a variable so that tests can lower it */
 
-/* The tags that wait for a process's last save, so that no query finds it earlier. Further ones are saved like rows: a
- * process can collect any number over its activations. */
+/* The most tags that are held back for a process's last save, so that no query finds the process earlier. Further tags
+ * are saved like other rows, since a process can collect any number of them over its activations. */
 enum { IMPORT_TAGS_HELD = 4096 };
 
 /* Copies of rows. A zeroed list is empty. */
 struct import_rows {
-    struct store_row *at; /* name.data is the block that has the name and the value */
+    struct store_row *at; /* each row's name.data is one allocation with its name and its value */
     uint32_t count, capacity;
     size_t bytes;
 };
 
 /* A summary of a process's stored or given rows, for comparing the two. */
 struct import_summary {
-    uint64_t digest; /* of all rows but the count of posts, in any order */
-    uint64_t sent;   /* the count of posts */
+    uint64_t digest; /* a hash of all rows except the count of posts, independent of their order */
+    uint64_t sent;   /* the process's count of its posts */
 };
 
 enum import_action { IMPORT_UNDECIDED, IMPORT_ADD, IMPORT_REPLACE, IMPORT_SKIP };
 
 struct import_process {
-    struct store_save save; /* save.of.capability.data is the block that has the names */
-    uint64_t line;          /* of its first record */
+    struct store_save save; /* save.of.capability.data is one allocation with all the names */
+    uint64_t line;          /* the input line of the process's first record */
     uint64_t version;
     struct import_rows rows;  /* the rows that are not yet written */
-    struct import_rows last;  /* the state, followed by the tags and the count of posts */
-    uint32_t tag_count;       /* in `last` */
-    uint64_t generation;      /* 0 until a given or stored row is found to have one */
-    uint64_t post, post_line; /* the highest number of its posts */
+    struct import_rows last;  /* the rows for the last save: the state, then the tags and the count of posts */
+    uint32_t tag_count;       /* the number of tags in `last` */
+    uint64_t generation;      /* the new generation of its tables and tags; 0 until a given or stored row needs one */
+    uint64_t post, post_line; /* the highest number among the process's posts, and that post's input line */
     struct import_summary given, stored;
     struct store_version stored_version;
     bool is_placeholder; /* the stored state is STORE_IMPORTING */
     bool in_steps;
-    bool has_anchor;      /* among the given rows */
+    bool has_anchor;      /* the given rows include the anchor */
     uint32_t given_count; /* `rows` begins with this many given rows, sorted; deletions follow */
     enum import_action action;
 };
 
 struct import {
-    struct store *store; /* NULL in a dry run without one */
+    struct store *store; /* NULL in a dry run without a store */
     const mesh_transfer_options *options;
     mesh_transfer_result *result;
     mesh_reason *why;
     struct siphash_key key;
-    uint64_t draws; /* of random activations and generations */
+    uint64_t draws; /* the number of random activations and generations drawn so far */
     struct serving serving;
     struct fingerprints seen;
     struct records_space space;
 
-    struct import_process *batch; /* IMPORT_BATCH_PROCESSES; only the last may be incomplete */
+    struct import_process *batch; /* room for IMPORT_BATCH_PROCESSES; only the last process may be incomplete */
     uint32_t count;
-    size_t rows, bytes; /* in the batch */
+    size_t rows, bytes; /* the number of rows in the batch, and their size */
 };
 
-/* Appends a copy. Errors: MESH_ENOMEM. */
+/* Appends a copy of a row. Errors: MESH_ENOMEM. */
 int import_rows_add(struct import_rows *rows, const struct store_row *row);
 void import_rows_truncate(struct import_rows *rows, uint32_t count);
 void import_rows_fini(struct import_rows *rows);
@@ -110,7 +110,8 @@ void import_summarize(const struct import *im, const struct store_row *row, stru
 /* Writes complete processes, and counts them. After import_save_step, a process must be passed alone. */
 int import_save_complete(struct import *im, struct import_process *processes, uint32_t count);
 
-/* Writes and frees the rows so far of an incomplete process, which is in steps from then on. */
+/* Writes and frees the rows that were read so far for an incomplete process. From then on, the process is imported in
+ * steps. */
 int import_save_step(struct import *im, struct import_process *p);
 
 #endif

@@ -35,11 +35,11 @@ struct import_inspection {
     struct import *im;
     struct import_process *processes;
     uint32_t count;
-    size_t rows, bytes; /* of the deletions */
+    size_t rows, bytes; /* the number and the size of the prepared deletions */
 };
 
-/* Summarizes a stored row, and prepares its deletion. If the deletions exceed a batch, a single process is replaced in
- * steps, and several get MESH_ETOOBIG. */
+/* Summarizes a stored row, and prepares its deletion. If the deletions exceed the limits of a batch, a process that is
+ * inspected alone is replaced in steps, and a group of several fails with MESH_ETOOBIG. */
 static int import_on_stored(void *context, const struct store_scanned *found)
 {
     struct import_inspection *inspection = context;
@@ -87,7 +87,8 @@ static bool import_is_unchanged(const struct import_process *p)
     return p->given.digest == p->stored.digest && p->given.sent <= p->stored.sent;
 }
 
-/* complete: all records of the process have been read, so that it can be compared. */
+/* Decides whether a process is added, skipped or replaced. `complete` means that all its records have been read, so
+ * that it can be compared with the stored one. */
 static enum import_action import_decide(const struct import *im, const struct import_process *p, bool complete)
 {
     if (p->stored_version.count == 0 || p->is_placeholder)
@@ -123,7 +124,7 @@ static bool import_writes(const struct import *im, const struct import_process *
     return !im->options->dry_run && p->action != IMPORT_SKIP;
 }
 
-/* The outcome stays in the save, and the lock in store_read_health publishes it. */
+/* Does nothing: the outcome stays in the save, and the lock in store_read_health publishes it. */
 static void import_on_saved(struct store_save *save, int outcome)
 {
     (void)save;
@@ -145,8 +146,8 @@ static void import_put(struct import *im, struct import_process *p, const struct
     store_put(im->store, &p->save);
 }
 
-/* At the deadline the store gives up the saves. But a write to a disk cannot be interrupted, and still reads the
- * rows, so the import waits until that write returns. */
+/* Waits until the queued saves have ended. At the deadline the store gives them up. But a write to a disk cannot be
+ * interrupted, and still reads the rows, so the import waits until that write returns. */
 static void import_await(struct import *im)
 {
     struct store_health health;
@@ -186,7 +187,8 @@ static int import_save_now(struct import *im, struct import_process *p, const st
     return rc == MESH_OK ? store_settle(im->store, im->why) : rc;
 }
 
-/* Moves the state, the tags and the count of posts to the rows of the last save. A higher stored count stays. */
+/* Moves the state, the tags and the count of posts to the rows of the last save. The count is left out if the stored
+ * one is higher. */
 static int import_complete_rows(struct import_process *p)
 {
     int rc = MESH_OK;
@@ -294,7 +296,7 @@ static int import_save_together(struct import *im, struct import_process *proces
     return rc;
 }
 
-/* A group is halved until its deletions fit into a batch. */
+/* The processes are saved as one group, which is halved until its deletions fit into a batch. */
 int import_save_complete(struct import *im, struct import_process *processes, uint32_t count)
 {
     for (uint32_t done = 0, group = count; done < count;) {

@@ -18,7 +18,8 @@
 #include "base/util/utf8.h"
 #include "store/engine.h"
 
-/* A record has a snapshot or a few other terms, each of which is checked against its own limits too. */
+/* The limits of a whole record. It has one snapshot or a few other terms, each of which is also checked against its own
+ * limits. */
 static const mesh_limits records_limits = {.bytes = MESH_SNAPSHOT_MAX_BYTES + MESH_TERM_MAX_BYTES,
                                            .elements = UINT32_MAX};
 
@@ -79,9 +80,9 @@ __attribute__((format(printf, 2, 3))) static int records_fail(mesh_reason *why, 
 
 /* The value of a member, in the field for its type. */
 struct records_value {
-    uint64_t number; /* also a bool */
+    uint64_t number; /* a number or a bool */
     mesh_bytes bytes;
-    mesh_term term; /* as the record has it; empty if it is missing */
+    mesh_term term; /* the member's term in the record; empty if it is missing */
 };
 
 static int records_read_bytes(const struct records_member *m, struct records_value *v, mesh_reason *why)
@@ -247,7 +248,7 @@ static int records_check_row(const struct records_row *r, mesh_reason *why)
                             STORE_KEY, MESH_KEY_MAX);
     if (row->part != STORE_CRON || r->is_raw)
         return MESH_OK;
-    mesh_bytes cron, zone; /* the zone is not checked: the nodes may have others than this machine */
+    mesh_bytes cron, zone; /* the zone is not checked, since the nodes may know other time zones than this machine */
     if (mesh_match(((mesh_term){.data = row->value.data, .len = row->value.len}), "{" REMINDERS_CRON ", _}", &cron,
                    &zone) != MESH_OK)
         return records_fail(why, "\"schedule\": expected the texts \"cron\" and \"zone\"");
@@ -359,7 +360,8 @@ static mesh_bytes records_take(mesh_bytes *rest, size_t len)
     return taken;
 }
 
-/* A term is copied only if it is whole, so that it cannot run into the next member. */
+/* Converts a member that is stored in the row's name or value. A term is copied only if it is complete, so that it
+ * cannot run into the next member. */
 static int records_take_plain(const struct records_member *m, mesh_bytes *rest, mesh_buf *out)
 {
     if (m->type == RECORDS_NUMBER)
@@ -421,7 +423,7 @@ static bool records_has_tuple(const struct records_kind *kind)
     return m->name != NULL;
 }
 
-/* Writes the record that a row would have as this kind. MESH_ENOMATCH: it has none. */
+/* Writes the record that a row would have as this kind. MESH_ENOMATCH: the row has no record of this kind. */
 static int records_write(const struct records_kind *kind, const struct records_row *row, struct records_space *space,
                          mesh_buf *record)
 {

@@ -15,10 +15,10 @@ struct records_row {
     struct store_id of;
     struct store_row row; /* a state's value has data NULL if the process has none */
     uint64_t version;     /* the count of the process's version, for its state row */
-    bool is_raw;          /* set by records_decode: the record does not name the contents of the value */
+    bool is_raw;          /* set by records_decode if the record has the row's value as raw bytes */
 };
 
-/* Buffers that are reused from one record to the next. It must not be copied. */
+/* Buffers that are reused from one record to the next. The struct must not be copied. */
 struct records_space {
     mesh_buf name, value, members, key;
 };
@@ -26,11 +26,11 @@ struct records_space {
 void records_space_init(struct records_space *space);
 void records_space_fini(struct records_space *space);
 
-/* Replaces the content of `record`. Errors: those of mesh_buf_reserve. */
+/* Replaces the content of `record` with the record of a row. Errors: those of mesh_buf_reserve. */
 int records_encode(const struct records_row *row, struct records_space *space, mesh_buf *record);
 
-/* Decodes any bytes. The row points into the record and the space. MESH_EBADTERM fills why with the member and what is
- * expected of it. Other errors: those of mesh_buf_reserve. */
+/* Decodes a record, which may be any bytes. The row points into `record` and `space`. Errors: MESH_EBADTERM (*why names
+ * the member and what is expected of it), and those of mesh_buf_reserve. */
 int records_decode(mesh_term record, struct records_space *space, struct records_row *row, mesh_reason *why);
 
 /* Describes a process for a message, in at most 300 bytes, and returns text->text. */
@@ -47,7 +47,7 @@ enum records_type { RECORDS_NUMBER, RECORDS_BOOL, RECORDS_BYTES, RECORDS_TERM, R
 enum records_place {
     RECORDS_IN_NAME,
     RECORDS_IN_VALUE,
-    RECORDS_IN_TUPLE, /* the value is a tuple, and this is its next element */
+    RECORDS_IN_TUPLE, /* the row's value is a tuple, and the member is its next element */
     RECORDS_IN_DUE,
     RECORDS_IN_PART,
     RECORDS_IN_VERSION,
@@ -55,8 +55,8 @@ enum records_place {
 
 enum records_presence {
     RECORDS_REQUIRED,
-    RECORDS_DEFAULTED, /* if it is missing, it is `otherwise`, false, "" or nil */
-    RECORDS_OPTIONAL,  /* the row may lack it */
+    RECORDS_DEFAULTED, /* a missing member is taken as `otherwise`, false, "" or nil */
+    RECORDS_OPTIONAL,  /* the row may lack the member */
 };
 
 struct records_member {
@@ -64,11 +64,11 @@ struct records_member {
     enum records_type type;
     enum records_place place;
     enum records_presence presence;
-    uint64_t min, max; /* of a number, or of the length of bytes. max 0: no limit */
+    uint64_t min, max; /* the bounds of a number, or of the length of bytes; a max of 0 is no limit */
     uint64_t otherwise;
-    uint8_t len;  /* of bytes that have a fixed length, unless they have their default */
-    bool is_text; /* bytes that have no NUL, and are stored with one */
-    bool is_utf8; /* bytes that are UTF-8 without a NUL */
+    uint8_t len;  /* if not 0, the fixed length of the bytes, unless they have their default */
+    bool is_text; /* the bytes contain no NUL, and are stored with a terminating one */
+    bool is_utf8; /* the bytes are UTF-8 without a NUL */
 };
 
 enum { RECORDS_MEMBERS_MAX = 24 };
@@ -77,12 +77,13 @@ struct records_kind {
     const char *name;
     uint8_t part;
     bool is_raw;
-    bool has_no_value;                                      /* its data is NULL */
-    const struct store_row *only_row;                       /* of a kind that has just one; or NULL */
-    struct records_member members[RECORDS_MEMBERS_MAX + 1]; /* until one without a name */
+    bool has_no_value; /* the row's value has NULL data */
+    /* The row, if this kind has only one possible row; otherwise NULL. */
+    const struct store_row *only_row;
+    struct records_member members[RECORDS_MEMBERS_MAX + 1]; /* ends with a member that has no name */
 };
 
-/* In the order in which they are tried. The last fits a row of any part. */
+/* The kinds of records, in the order in which they are tried for a row. The last kind fits a row of any part. */
 extern const struct records_kind records_kinds[];
 extern const size_t records_kind_count;
 

@@ -48,7 +48,7 @@ struct serving_evidence {
     struct quarantine_rows rows;
 };
 
-/* capability: data NULL for any. */
+/* Decides from the evidence whether nodes serve a capability, or any capability if its data is NULL. */
 static int serving_judge(const struct serving *s, mesh_bytes capability, const struct serving_evidence *e,
                          mesh_reason *why)
 {

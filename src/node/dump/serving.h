@@ -17,23 +17,23 @@
 #include "store/store.h"
 
 struct serving {
-    struct store *store;   /* NULL: there is nothing to check */
+    struct store *store;   /* NULL if there is nothing to check */
     mesh_buf capabilities; /* the store's capabilities at the start, as binaries */
-    bool is_incomplete;    /* `capabilities` lacks some, for want of memory */
+    bool is_incomplete;    /* memory ran out, so `capabilities` lacks some */
 };
 
-/* How many times serving_check queries before it refuses, because the server lists the connections of a node for a
- * moment after its end. Tests lower it. */
+/* How many times serving_check queries the database before it refuses. It retries because the server still lists a
+ * node's connections for a moment after the node has ended. It is a variable so that tests can lower it. */
 extern int serving_attempts;
 
-/* store may be NULL. Call serving_fini even on failure. */
+/* Prepares the checks of a store, which may be NULL. Call serving_fini even after a failure. */
 int serving_init(struct serving *s, struct store *store);
 void serving_fini(struct serving *s);
 
-/* MESH_ESTUCK: nodes serve, or may serve, the capability of one of these processes. */
+/* Returns MESH_ESTUCK if nodes serve, or may serve, the capability of one of these processes. */
 int serving_check(const struct serving *s, const struct store_id *processes, uint32_t count, mesh_reason *why);
 
-/* MESH_ESTUCK: nodes serve, or may serve, any capability, or a pooler may hide them. */
+/* Returns MESH_ESTUCK if nodes serve, or may serve, any capability, or if a connection pooler may hide them. */
 int serving_require_none(struct store *store, mesh_reason *why);
 
 #endif

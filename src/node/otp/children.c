@@ -80,8 +80,8 @@ static enum spawn_outcome children_start_child(struct functions *f, mesh_term ar
     return outcome_of(built, result);
 }
 
-/* Allows a peer that may call any capability here, and so can run all modules, if it may also reach the child. Errors:
- * MESH_EDENIED, MESH_ENOMEM. */
+/* Checks that a peer may start a child here. It must be allowed to call one of this node's capabilities, which already
+ * lets it run every module, and to call supervised processes such as the child. Errors: MESH_EDENIED, MESH_ENOMEM. */
 static int children_check_rights(struct mesh_node *node, mesh_bytes peer)
 {
     mesh_names *names;

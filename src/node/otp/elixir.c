@@ -409,7 +409,7 @@ bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE])
 {
     struct junction *j = context;
     pthread_mutex_lock(&j->services_lock);
-    elixir_poll(j); /* sooner than the next tick */
+    elixir_poll(j); /* update now, without waiting for the next tick */
     const char *name = j->elixir != NULL ? elixir_find_dependent(j->elixir) : NULL;
     if (name != NULL)
         bytes_to_text(peer, mesh_str(name));

@@ -39,7 +39,7 @@ static int names_cancel(struct junction *j, struct junction_name_waiter *n, int 
     pthread_mutex_lock(&j->lock);
     list_remove(&n->in);
     if (!n->ended && !withdrawn)
-        n->ended = n->yes = true; /* applied locally and propagating */
+        n->ended = n->yes = true; /* the change is applied locally, and is propagating */
     pthread_mutex_unlock(&j->lock);
     pthread_mutex_unlock(&j->services_lock);
     return n->ended ? MESH_OK : why;

@@ -133,7 +133,7 @@ int junction_rpc(struct junction *j, const char *target, const char *module, con
                  uint32_t timeout_ms, mesh_buf *value)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
-    const bool housekeeping = strcmp(module, "mesh_admin") == 0; /* a node asks its peers even while it stops */
+    const bool housekeeping = strcmp(module, "mesh_admin") == 0; /* a node also asks its peers while it stops */
     struct rpc_call call = {.target = target, .value = value};
     struct net_link *link;
     int rc = rpc_connect(j, target, timeout_ms, &link);

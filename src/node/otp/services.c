@@ -185,7 +185,8 @@ static bool services_on_alive(void *context, uint64_t number)
     return remote_watch(j->node->remote, thread != NULL ? thread->worker : NULL, number);
 }
 
-/* Whether a local process is protected from a node. The rights of a node that is not connected are unknown. */
+/* Whether a local process is protected from the node `rival`, because that node may not call its capability. The rights
+ * of a node that is not connected are unknown, so then any rule protects the process. */
 static bool services_on_is_protected(void *context, uint64_t number, mesh_bytes rival)
 {
     struct junction *j = context;
@@ -205,7 +206,8 @@ void services_answer(void *context, uint64_t token, enum spawn_outcome outcome, 
     pthread_mutex_unlock(&j->services_lock);
 }
 
-/* Only tries the lock, since the caller holds a later one in the lock order. If that fails, it asks again soon. */
+/* Only tries to take the lock, since the caller holds one that comes later in the lock order. If that fails, the call
+ * counts as awaited, and the caller asks again soon. */
 static bool services_is_awaited(void *context, uint64_t token)
 {
     struct junction *j = context;

@@ -40,15 +40,16 @@ void children_functions(struct functions *f, struct spawn_function table[CHILDRE
 
 /* actor_owner.c: exports the ActorOwner functions of Mesh 0.1.4. Call once, when the node becomes a member. */
 void owner_begin(struct mesh_node *node);
-/* Returns whether this is one of those functions, and would do nothing but deny the call. */
+/* Returns whether this is an ActorOwner function that would do nothing but deny the call. */
 bool owner_denies(struct mesh_node *node, const struct spawn_function *function, const struct spawn_call *call);
 
-/* rpc.c. Handle a message to a PIDS_CALLERS pid; fail the pending calls to a peer (NULL: to all peers). */
+/* rpc.c: rpc_on_reply handles a message to a PIDS_CALLERS pid. rpc_fail fails the pending calls to a peer, or to all
+ * peers if `name` is NULL. */
 void rpc_on_reply(struct junction *j, mesh_bytes peer, uint64_t number, mesh_term message);
 void rpc_fail(struct junction *j, const char *name, int error);
 
-/* Encode a request to rex from a pid whose high half is the tag, and parse its reply. *value is a view of the result if
- * *ok, otherwise of the error reason. */
+/* rpc_write encodes a request to rex, from a pid whose high half is the call's tag. rpc_read parses the reply: *value
+ * is a view of the result if *ok, and otherwise of the error reason. */
 int rpc_write(struct junction *j, uint64_t pid, const char *module, const char *function, mesh_term args,
               mesh_buf *out);
 bool rpc_read(uint64_t pid, mesh_term message, bool *ok, mesh_term *value);
@@ -61,10 +62,10 @@ void elixir_functions(struct junction *j, struct spawn_function table[ELIXIR_FUN
 void elixir_up(struct junction_peer *p);
 void elixir_down(struct junction *j, const char *name);
 void elixir_message(struct junction *j, uint64_t pid, mesh_term message); /* handles a message to a PIDS_ELIXIR pid */
-void elixir_poll(struct junction *j);                                     /* every JUNCTION_TICK_MS */
+void elixir_poll(struct junction *j);                                     /* call it every JUNCTION_TICK_MS */
 void elixir_log(struct junction *j);                                      /* logs the pending notes */
 void elixir_read_stats(struct junction *j, mesh_cluster_stats *stats);
-bool elixir_view_differs(void *context, const char *capability); /* for transport_ops, like the next */
+bool elixir_view_differs(void *context, const char *capability); /* this and the next are members of transport_ops */
 bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE]);
 
 #endif

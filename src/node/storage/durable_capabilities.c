@@ -7,7 +7,7 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 
-/* Also implements durable->on_first_load. */
+/* Tells the cluster that a capability has durable processes. Also implements durable->on_first_load. */
 static void durable_capabilities_mark(void *context, mesh_bytes capability, bool by_default)
 {
     struct membership *m = context;

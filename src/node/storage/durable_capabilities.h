@@ -15,11 +15,11 @@ struct capability;
 struct membership;
 struct runtime;
 
-/* Call while the membership is created. */
+/* Call it while the membership is being created. */
 void durable_capabilities_init(struct membership *m);
 
-/* Whether the node has modules, and only durable ones. by_default: whether some of those have no setting, or none. Any
- * thread. */
+/* Whether the node has modules, and all of them are durable. With by_default, at least one must be durable only by
+ * default (because the node has a store); without it, none may be. Any thread. */
 bool durable_capabilities_is_all(struct runtime *rt, bool by_default);
 
 /* Looks in the store, in the background, for the durable processes of a registered capability. Call without the lock.

@@ -11,8 +11,9 @@
 #include "node/core/node.h"
 #include "store/system_rows.h"
 
-#define ELSEWHERE_COMMIT_NS UINT64_C(2000000000) /* the time that a node waits for a note's commit */
-#define ELSEWHERE_CLEAR_NS UINT64_C(60000000000) /* likewise for an import, which does not try again */
+#define ELSEWHERE_COMMIT_NS UINT64_C(2000000000) /* how long a node waits for a note's commit */
+/* How long an import waits for the deletion of the notes. It does not try again. */
+#define ELSEWHERE_CLEAR_NS UINT64_C(60000000000)
 
 struct elsewhere_note {
     struct elsewhere_note *next;
@@ -143,7 +144,7 @@ static void elsewhere_on_capability(void *context, mesh_bytes name)
     e->is_store_used = e->is_store_used || !store_is_reserved(name);
 }
 
-/* The store logs a failed read. It then counts as used, so that it cannot lose against an empty one. */
+/* The store logs a failed read. The store then counts as used, so that an empty store cannot win against it. */
 void elsewhere_init(struct membership *m)
 {
     static const struct background_type type = {

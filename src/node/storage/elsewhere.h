@@ -21,22 +21,23 @@ struct elsewhere_note;
 struct membership;
 struct store;
 
-/* Part of the membership, and guarded by its lock. */
+/* The node's notes. The struct is part of the membership, and guarded by its lock. */
 struct elsewhere {
-    struct elsewhere_note *loaded;  /* the notes at the node's start; constant */
-    struct elsewhere_note *unsaved; /* new notes. Only the job removes one */
-    bool is_store_used;             /* the store has a process, and the cluster knows it */
+    struct elsewhere_note *loaded;  /* the notes that the store had at the node's start; constant */
+    struct elsewhere_note *unsaved; /* the new notes that are yet to be saved; only `job` removes one */
+    bool is_store_used;             /* the store has a process, and the cluster has been told so */
     struct background job;
 };
 
-/* Call while the membership is created. It reads the store, and blocks. */
+/* Loads the notes from the store, and blocks. Call it while the membership is being created. */
 void elsewhere_init(struct membership *m);
 void elsewhere_fini(struct membership *m);
 
-/* Adds what is known of the store to a registration, if that has the store. Requires the lock. */
+/* Adds to a capability's registration whether the store is unused, and the capability's note if it has one. Does
+ * nothing if the registration names no store. Requires the lock. */
 void elsewhere_describe(const struct membership *m, mesh_bytes capability, struct cluster_capability *own);
 
-/* Tells the cluster when the store has got its first process. Call before each run, with the lock. */
+/* Tells the cluster when the store has got its first process. Call it before each run of the cluster, with the lock. */
 void elsewhere_before_run(struct membership *m);
 
 /* Performs CLUSTER_ELSEWHERE. Call without the lock. */

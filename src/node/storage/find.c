@@ -30,8 +30,8 @@
 #include "node/core/node.h"
 
 enum {
-    FIND_PAGE_BYTES = 256 << 10, /* a page ends with the match that reaches this */
-    FIND_RETRY_MS = 20,          /* while no node holds a shard */
+    FIND_PAGE_BYTES = 256 << 10, /* a page ends with the match that brings it to this size */
+    FIND_RETRY_MS = 20,          /* the pause before a retry, while no node holds a shard */
     FIND_WARN_MS = 3600 * 1000,
 };
 
@@ -72,7 +72,8 @@ static int find_build_page(struct find_page *p, const char *name, mesh_buf *page
     return rc ? rc : mesh_build(page, "%{node: ~s, matches: ~t, next: ~t}", name, matches, mesh_buf_term(&next));
 }
 
-/* A tag may mix kinds on purpose, such as numbers and :unknown, so this is no error, and is logged once an hour. */
+/* Logs that a tag has values of another kind than its query, at most once an hour. That is no error, since a tag may
+ * mix kinds on purpose, such as numbers and :unknown. */
 static void find_warn(struct mesh_node *node, const struct find_query *q)
 {
     const uint64_t module = siphash13((struct siphash_key){0, 0}, q->module, strlen(q->module));
@@ -113,15 +114,15 @@ int find_read_page(struct store *store, const struct find_query *query, struct m
 /* ---- The task of a query ---- */
 
 struct find_job {
-    _Atomic uint32_t refs; /* the task's, and that of a caller who waits */
+    _Atomic uint32_t refs; /* one reference for the task, and one for a caller that waits */
     struct mesh_node *node;
     uint64_t deadline_ns;
     bool forwards;
-    mesh_done_fn done; /* NULL if a caller waits */
+    mesh_done_fn done; /* the completion callback; NULL if a caller waits instead */
     void *context;
-    mesh_buf term, request; /* the query, and its call to other nodes */
+    mesh_buf term, request; /* the query, and the request that passes it to other nodes */
     mesh_buf page;
-    int rc; /* of the store */
+    int rc; /* the result of reading the store */
     struct find_query query;
 };
 
@@ -149,7 +150,8 @@ static void find_read_on_thread(void *arg)
     job->rc = find_read_page(job->node->durable.store, &job->query, job->node, job->node->runtime.name, &job->page);
 }
 
-/* MESH_EMOVED: this node is in a cluster, and holds no shard of the capability. */
+/* Answers the query from this node's store. MESH_EMOVED: this node is in a cluster, and holds no shard of the
+ * capability. */
 static int find_read_here(struct find_job *job)
 {
     struct mesh_node *node = job->node;
@@ -170,7 +172,8 @@ static int find_read_here(struct find_job *job)
     return rc ? rc : job->rc;
 }
 
-/* Decodes the reply of a peer. MESH_ENOMATCH: it is unknown, or says that the peer does not know the request. */
+/* Decodes the reply of a peer. MESH_ENOMATCH: the reply has an unknown form, or says that the peer does not know the
+ * request. */
 static int find_read_reply(mesh_term reply, mesh_buf *page)
 {
     static const int errors[] = {MESH_ENOCAPABILITY, MESH_ENOMODULE, MESH_ENOTDURABLE, MESH_ENOSTORE,
@@ -190,7 +193,8 @@ static int find_read_reply(mesh_term reply, mesh_buf *page)
     return MESH_ENOMATCH;
 }
 
-/* MESH_EMOVED: the peer cannot answer now. MESH_ENOMATCH: it never can, as a BEAM node. */
+/* Passes the query to one peer. MESH_EMOVED: the peer cannot answer now. MESH_ENOMATCH: the peer can never answer, for
+ * example because it is a BEAM node. */
 static int find_ask(struct find_job *job, const char *peer)
 {
     const struct call_server to = {
@@ -207,7 +211,8 @@ static int find_ask(struct find_job *job, const char *peer)
     return rc == MESH_ENOPROCESS || rc == MESH_ECRASHED ? MESH_ENOMATCH : rc;
 }
 
-/* Asks the nodes of the capability, from an arbitrary one, until one answers. MESH_EMOVED: one may answer later. */
+/* Asks the nodes of the capability in turn, beginning with an arbitrary one, until one answers. MESH_EMOVED: none has
+ * answered, but one may do so later. */
 static int find_ask_peers(struct find_job *job)
 {
     const int if_unknown = membership_is_discovering(job->node->membership) ? MESH_EMOVED : MESH_ENOCAPABILITY;
@@ -257,7 +262,8 @@ static int find_run_task(mesh_node *node, void *arg)
 
 /* ---- Starting a query ---- */
 
-/* After MESH_OK, *created has one reference, and a place in the quota, of which user code cannot take all. */
+/* Creates the job of a query. After MESH_OK, *created has one reference, and counts in the quota of calls to durable
+ * processes. That quota is larger with is_service, so that user code cannot use it all. */
 static int find_create(struct mesh_node *node, mesh_term query, bool is_service, struct find_job **created)
 {
     struct runtime *rt = &node->runtime;
@@ -315,8 +321,9 @@ static void find_await(void *arg)
         wait->rc = rc;
 }
 
-/* Like a load, the wait is no effect of a durable handler, and so does not end its step. A handler of another node of
- * the program cannot be resumed by this one, and waits on a helper thread. */
+/* Waits for a query's job. Like a load, the wait does not count as an effect of a durable handler, and so does not end
+ * its step. A handler on another node in this program cannot be resumed by this node, so it waits on a helper
+ * thread. */
 static int find_wait_for(struct find_wait *wait, struct coroutine *c)
 {
     struct runtime *rt = &wait->job->node->runtime;

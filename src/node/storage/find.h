@@ -25,17 +25,18 @@ struct runtime;
  * Errors: those of mesh_find. */
 int find_run(struct mesh_node *node, mesh_term query, mesh_buf *page);
 
-/* The `find` of struct remote_ops. */
+/* Implements the member `find` of struct remote_ops. */
 int find_serve(struct runtime *rt, mesh_term query, bool forwards, mesh_done_fn done, void *context);
 
-/* Reads a page from a store, and blocks. name: the page's `node`. node: limits its size, or is NULL. MESH_ENOSTORE: the
- * store cannot have tags. MESH_ENOMEM, and the errors of find_merge_page. */
+/* Reads a page of matches from a store, and blocks. `name` becomes the page's `node`. The limits of `node`, which may
+ * be NULL, bound the page's size. Errors: MESH_ENOSTORE (the store cannot have tags), MESH_ENOMEM, and those of
+ * find_merge_page. */
 int find_read_page(struct store *store, const struct find_query *query, struct mesh_node *node, const char *name,
                    mesh_buf *page);
 
 /* Delivers up to query->limit + 1 matches in the order of their values (base/term/key_order.h), and blocks. Sets
  * *has_other_kind if the tag was seen with a kind of value that the bounds lack, such as a string beside an atom.
- * MESH_ESYSTEM, MESH_ETIMEOUT, MESH_ELIMIT (the values have too many forms). */
+ * Errors: MESH_ESYSTEM, MESH_ETIMEOUT, MESH_ELIMIT (the values have too many forms). */
 int find_merge_page(struct store *store, const struct find_query *query, store_tagged_fn found, void *context,
                     bool *has_other_kind);
 

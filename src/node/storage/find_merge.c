@@ -22,28 +22,32 @@
 
 enum { FIND_READS_MAX = 1024, FIND_SURVEY_ROWS = 8, FIND_ROWS_GROWTH = 8, FIND_ROWS_MAX = 32768 };
 
-/* The first of the 8 bytes of a date in nanoseconds, from 2002 to 2040. In any other named unit such a count is over
- * 30,000 years, and no limit of a type. */
+/* The range of the first of the 8 bytes of a date in nanoseconds, for the years 2002 to 2040. In any other named unit,
+ * such a count would be over 30,000 years, and it is not the limit of a type either. */
 enum { FIND_DATES_FROM = 0x0e, FIND_DATES_TO = 0x1f };
 
 struct find_read {
     struct find_merge *merge;
     bool is_survey, is_done;
-    bool adopts;                        /* a stream takes the form of its first value */
-    bool is_seen;                       /* the index has a stream's form; a survey has met a time */
-    struct key_bound key;               /* a sample of a stream's form; the prefix of a survey */
-    struct key_bound from, to;          /* the range that is left */
-    struct store_tagged *last, *newest; /* the rows that filled the previous round and this one, or NULL */
-    uint32_t rows;                      /* of this round */
+    /* The stream has no form yet, and takes that of the first value that it reads. */
+    bool adopts;
+    /* For a stream: the index has a value of the stream's form. For a survey: it has met a time. */
+    bool is_seen;
+    struct key_bound key;      /* a sample value of a stream's form, or the prefix of a survey */
+    struct key_bound from, to; /* the range of values that is still to be read */
+    /* The last row of the previous round and of this one; NULL if that round has not reached its limit of rows. */
+    struct store_tagged *last, *newest;
+    uint32_t rows; /* the number of rows read in this round */
     struct store_tag_query query, highest;
 };
 
 struct find_merge {
     const struct find_query *query;
     struct store_tagged cursor;
-    mesh_bytes example; /* a condition of the query, or empty */
+    mesh_bytes example; /* one of the query's conditions, or empty if it has none */
     bool by_value, has_other_kind, has_raw_bytes, is_overfull;
-    uint64_t numbers, times, named_times, odd_times, pairs; /* a bit for each position at which one was seen */
+    /* Each of these has a bit for every position in a value at which an element of that kind was seen. */
+    uint64_t numbers, times, named_times, odd_times, pairs;
     uint32_t read_count, match_count;
     struct find_read *reads[FIND_READS_MAX];
     struct store_tagged *matches[MESH_FIND_LIMIT_MAX + 2];
@@ -67,7 +71,9 @@ static void find_note_elements(struct find_merge *m, mesh_bytes value)
     }
 }
 
-/* {1, :second} beside {1, :first} is no time, nor is {1, {2, 3}} without a number or a named unit beside it. */
+/* Whether the values only resemble times, and must therefore be ordered by their bytes. {1, :second} is not a time if
+ * the tag also has {1, :first}. Nor is {1, {2, 3}}, unless the tag also has a number or a named unit in that
+ * position. */
 static bool find_needs_byte_order(const struct find_merge *m)
 {
     return m->has_raw_bytes || (((m->times & m->pairs) | (m->odd_times & ~m->named_times)) & ~m->numbers) != 0;
@@ -94,7 +100,8 @@ static struct find_read *find_read_of(struct find_merge *m, bool is_survey, mesh
     return r;
 }
 
-/* Narrows a read to one side of the position before a key. suffix: a further byte of the key, or NULL. */
+/* Narrows a read's range to the values below a key (is_upper), or else to those from that key on. `suffix` is one more
+ * byte to append to the key, or NULL. */
 static void find_narrow(struct find_read *r, bool is_upper, mesh_bytes key, const char *suffix)
 {
     struct key_bound bound, *end = is_upper ? &r->to : &r->from;
@@ -104,7 +111,8 @@ static void find_narrow(struct find_read *r, bool is_upper, mesh_bytes key, cons
         key_bound_set(end, key_bound_bytes(&bound));
 }
 
-/* Narrows a read to one side of the end of a type, whose byte is the last of a value's first `len`. */
+/* Narrows a read's range to end (is_upper) or begin where the values of a type end. The type's byte is the last of the
+ * first `len` bytes of `value`. */
 static void find_narrow_to_type(struct find_read *r, bool is_upper, mesh_bytes value, size_t len)
 {
     const int type = key_byte_at(value, len - 1);
@@ -115,7 +123,8 @@ static void find_narrow_to_type(struct find_read *r, bool is_upper, mesh_bytes v
         r->is_done |= !is_upper;
 }
 
-/* Like key_convert for a stream. Adds the surveys for the elements of a tuple. */
+/* Converts a key to the form of a stream, like key_convert. With `surveys`, also adds the surveys for the key's
+ * elements. */
 static bool find_convert(struct find_read *r, mesh_bytes key, bool surveys, struct key_bound *bound)
 {
     const bool is_exact = key_convert(key, key_bound_bytes(&r->key), bound);
@@ -171,7 +180,8 @@ static void find_begin_stream(struct find_merge *m, struct find_read *r)
     }
 }
 
-/* Lets the store omit the durations that other streams read. head: the bytes up to the type of their count. */
+/* Lets the store skip the durations whose units other streams read. `head` is the bytes of a value up to and including
+ * the type of its count. */
 static void find_omit_known(const struct find_merge *m, struct find_read *r, mesh_bytes head)
 {
     for (uint32_t i = 0, count = 0; i < m->read_count && count < STORE_KNOWN_UNITS; i++) {
@@ -222,7 +232,8 @@ static struct store_tagged *find_copy_match(const struct store_tagged *found)
     return copy;
 }
 
-/* Inserts a match behind its equals. Returns false if no later one fits into the page. */
+/* Inserts a match into the sorted page, after the matches that equal it. Returns false if no later match would fit into
+ * the page. */
 static bool find_keep(struct find_merge *m, const struct store_tagged *found)
 {
     uint32_t low = m->by_value ? 0 : m->match_count;
@@ -241,7 +252,7 @@ static bool find_keep(struct find_merge *m, const struct store_tagged *found)
     return low < m->query->limit;
 }
 
-/* Returns the stream of a value from the index. */
+/* Notes that the index has this value, and returns the stream that reads the value's form. */
 static struct find_read *find_see(struct find_read *by, mesh_bytes value)
 {
     struct find_merge *m = by->merge;
@@ -336,7 +347,8 @@ static struct store_tag_read find_plan_round(struct find_merge *m)
     return first;
 }
 
-/* MESH_ENOMATCH: the values turn out to need byte order. */
+/* Runs rounds of reads until the page is complete. MESH_ENOMATCH: the values turn out to need ordering by their
+ * bytes. */
 static int find_read_all(struct store *store, struct find_merge *m, uint64_t deadline_ns)
 {
     for (int c = FIND_CONDITIONS - 1; c >= 0; c--) {
@@ -378,7 +390,8 @@ int find_merge_page(struct store *store, const struct find_query *query, store_t
         m->by_value = by_value;
         m->cursor = (struct store_tagged){key_bound_bytes(&query->after_value), {query->after_id, query->after_id_len}};
         rc = find_read_all(store, m, deadline_ns);
-        rc = rc == MESH_ELIMIT && m->example.len == 0 ? MESH_ENOMATCH : rc; /* every order has the same set */
+        /* Without a condition, byte order finds the same set of matches. */
+        rc = rc == MESH_ELIMIT && m->example.len == 0 ? MESH_ENOMATCH : rc;
         *has_other_kind = m->has_other_kind && !m->has_raw_bytes;
         for (uint32_t i = 0; i < m->match_count; i++) {
             if (rc == MESH_OK)

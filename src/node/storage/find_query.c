@@ -66,7 +66,8 @@ mesh_bytes find_query_condition(const struct find_query *query, int condition)
     return query->has[condition] ? key_bound_bytes(&query->conditions[condition]) : (mesh_bytes){NULL, 0};
 }
 
-/* The direction must be known. */
+/* Reads one condition. query->reverse must be set already, since it decides which of `from` and `to` is the lower
+ * bound. */
 static int find_query_read_condition(mesh_bytes name, mesh_term value, struct find_query *query)
 {
     const char *const names[] = {"equal", query->reverse ? "to" : "from", query->reverse ? "from" : "to", "prefix"};
@@ -139,7 +140,7 @@ static int find_query_read_cursor(mesh_term term, struct find_query *query)
 
 static int find_query_read_pair(mesh_bytes key, mesh_term value, struct find_query *query)
 {
-    if (bytes_equal_text(key, "capability")) /* the caller's rights were checked for only one */
+    if (bytes_equal_text(key, "capability")) /* no second one: rights were checked for only one capability */
         return query->capability[0] == '\0' ? find_query_read_name(value, "", query->capability) : MESH_EINVAL;
     if (bytes_equal_text(key, "module"))
         return find_query_read_name(value, "Elixir.", query->module);
@@ -156,7 +157,8 @@ static int find_query_read_pair(mesh_bytes key, mesh_term value, struct find_que
     return find_query_read_condition(key, value, query);
 }
 
-/* A cursor from outside the range belongs to another query. */
+/* Whether a decoded query is valid as a whole. A cursor outside the query's range is not, since it belongs to another
+ * query. */
 static bool find_query_is_complete(const struct find_query *query)
 {
     for (int c = 0; c < FIND_CONDITIONS && query->after_id_len > 0; c++) {

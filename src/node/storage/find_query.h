@@ -14,7 +14,7 @@
 #include "base/term/key_order.h"
 #include "store/tables.h"
 
-/* FIND_UPPER is exclusive. */
+/* The conditions of a query. The bound FIND_UPPER is exclusive. */
 enum { FIND_EQUAL, FIND_LOWER, FIND_UPPER, FIND_PREFIX, FIND_CONDITIONS };
 
 /* A decoded query. It is too large for a coroutine's stack. */
@@ -22,23 +22,23 @@ struct find_query {
     char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE], tag[MESH_NAME_SIZE];
     struct key_bound conditions[FIND_CONDITIONS];
     bool has[FIND_CONDITIONS], reverse;
-    bool by_value;              /* a bound has a number or a time, or there is no condition */
-    uint32_t limit, timeout_ms; /* with their defaults */
+    bool by_value;              /* order by value, since a bound has a number or a time, or there is no condition */
+    uint32_t limit, timeout_ms; /* the defaults are filled in */
     struct key_bound after_value;
-    size_t after_id_len; /* 0: the first page */
+    size_t after_id_len; /* 0 for the first page, which has no cursor */
     uint8_t after_id[MESH_ID_MAX];
 };
 
-/* Appends a query whose names are not NULL. MESH_ENOMEM. */
+/* Appends a query as a term. Its names must not be NULL. Errors: MESH_ENOMEM. */
 int find_query_write(const mesh_query *query, mesh_buf *out);
 
-/* Decodes a valid term. MESH_EINVAL, MESH_EBADNAME, MESH_ETOOBIG, MESH_ENOMEM. */
+/* Decodes a query from a valid term. Errors: MESH_EINVAL, MESH_EBADNAME, MESH_ETOOBIG, MESH_ENOMEM. */
 int find_query_read(mesh_term term, struct find_query *query);
 
-/* The data is NULL if the query lacks this condition. */
+/* Returns the key of a condition. Its data is NULL if the query lacks that condition. */
 mesh_bytes find_query_condition(const struct find_query *query, int condition);
 
-/* Replaces the content of `cursor`. MESH_ENOMEM. */
+/* Replaces the content of `cursor` with the cursor that follows the match `last`. Errors: MESH_ENOMEM. */
 int find_query_write_cursor(const struct store_tagged *last, mesh_buf *cursor);
 
 #endif

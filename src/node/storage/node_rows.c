@@ -20,7 +20,7 @@
 enum { NODE_ROWS_KEY_BYTES = 8, NODE_ROWS_WRITE_MS = 2000 };
 
 struct node_rows {
-    struct node_table_access access; /* first */
+    struct node_table_access access; /* must be first */
     struct background job;
     struct store *store;
     uint64_t previous_ns; /* job.ended_ns when the last round began; only worker 0 uses it */
@@ -86,12 +86,12 @@ static int node_rows_run(struct background *job)
 static void node_rows_begin(struct node_table_access *access)
 {
     struct node_rows *n = (struct node_rows *)access;
-    access->round.outcome = MESH_ESYSTEM; /* this stays if the job gets no thread */
+    access->round.outcome = MESH_ESYSTEM; /* the outcome if the job gets no thread */
     n->previous_ns = atomic_load(&n->job.ended_ns);
     background_request(&n->job, 0);
 }
 
-/* The job's end is stored after the round's result, so this load also acquires that. */
+/* job.ended_ns is stored after the round's result, so loading it also acquires that result. */
 static bool node_rows_has_ended(const struct node_table_access *access)
 {
     const struct node_rows *n = (const struct node_rows *)access;
@@ -100,7 +100,8 @@ static bool node_rows_has_ended(const struct node_table_access *access)
 
 struct node_table_access *node_rows_create(struct runtime *rt, struct store *store)
 {
-    /* The job has no retries: the source repeats a failed round, and owns it in between. */
+    /* The job does not retry. The discovery source repeats a failed round itself, and owns the round's data in
+     * between. */
     static const struct background_type type = {.name = "node table", .run = node_rows_run};
     if (store == NULL || !store_is_database(store))
         return NULL;

@@ -11,7 +11,8 @@
 #include "base/util/bytes.h"
 #include "node/storage/quarantine_rows.h"
 
-#define QUARANTINE_AGE_MAX_MS (UINT64_C(1) << 40) /* long forgotten, and far from overflowing */
+/* A record of this age has long expired, and the value is far from overflowing. */
+#define QUARANTINE_AGE_MAX_MS (UINT64_C(1) << 40)
 
 int quarantine_message_write_record(const struct quarantine_record *r, int64_t now_ms, mesh_buf *out)
 {
@@ -37,7 +38,7 @@ int quarantine_message_write(const struct quarantine_record *r, int64_t now_ms, 
     return rc ? rc : mesh_build(out, "{:mesh, 1, :quarantine, ~t}", mesh_buf_term(&record));
 }
 
-/* The name becomes an atom, and appears in logs. */
+/* Whether a signal's name is short and printable, which it must be because it becomes an atom and appears in logs. */
 static bool quarantine_message_is_signal(mesh_bytes name)
 {
     const uint8_t *text = name.data;

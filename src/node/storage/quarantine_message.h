@@ -11,16 +11,17 @@
 
 struct quarantine_record;
 
-enum { QUARANTINE_MESSAGE_MAX = 16384 }; /* bytes; a record takes less than a third of it */
+enum { QUARANTINE_MESSAGE_MAX = 16384 }; /* the most bytes of a message; a record takes less than a third of that */
 
-/* Replace the content of out with a record's map, or with the message that carries it. MESH_ENOMEM. */
+/* These replace the content of `out` with a record's map, or with the message that carries it. Errors: MESH_ENOMEM. */
 int quarantine_message_write_record(const struct quarantine_record *r, int64_t now_ms, mesh_buf *out);
 int quarantine_message_write(const struct quarantine_record *r, int64_t now_ms, mesh_buf *out);
 
-/* Decodes a valid term as a record, whose key then points into it. MESH_EBADTERM. */
+/* Decodes a valid term as a record, whose key then points into the term. Errors: MESH_EBADTERM. */
 int quarantine_message_read_record(mesh_term term, int64_t now_ms, struct quarantine_record *r);
 
-/* Decodes any bytes as a message. MESH_ENOMATCH: it is another operation. MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
+/* Decodes any bytes as a message. Errors: MESH_ENOMATCH (it is another operation), MESH_EBADTERM, MESH_ETOOBIG,
+ * MESH_ENOMEM. */
 int quarantine_message_read(mesh_bytes bytes, int64_t now_ms, struct quarantine_record *r);
 
 #endif

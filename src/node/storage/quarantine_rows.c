@@ -21,7 +21,8 @@
 
 #define QUARANTINE_ROWS_NAME "records"
 #define QUARANTINE_UNCLEAN_NAME "unclean"
-#define QUARANTINE_ELAPSED_MAX_MS (UINT64_C(1) << 40) /* long forgotten, and far from overflowing */
+/* A record that was written this long ago has long expired, and the value is far from overflowing. */
+#define QUARANTINE_ELAPSED_MAX_MS (UINT64_C(1) << 40)
 
 enum { QUARANTINE_HOLDER_NAME_MAX = sizeof(uint64_t) + MESH_NAME_SIZE - 1 };
 

@@ -23,12 +23,12 @@ enum { QUARANTINE_HOLDERS_MAX = 65536 }; /* further rows are not loaded */
 
 /* The note that a node has held shards of a capability, and has not stopped cleanly since. */
 struct quarantine_holder {
-    uint64_t node; /* membership_hash_node */
+    uint64_t node; /* the node's hash, from membership_hash_node */
     char capability[MESH_NAME_SIZE];
-    bool is_deleted; /* for quarantine_rows_save */
+    bool is_deleted; /* tells quarantine_rows_save to delete the row */
 };
 
-/* A zeroed list is empty. Free `at`. */
+/* A list of holders. A zeroed list is empty. The owner frees `at`. */
 struct quarantine_holders {
     struct quarantine_holder *at;
     uint32_t count, capacity;
@@ -38,16 +38,17 @@ struct quarantine_rows {
     struct store_version version;
     struct quarantine_table table;
     struct quarantine_holders holders;
-    uint64_t unclean_wall_ms; /* 0: none */
+    uint64_t unclean_wall_ms; /* the Unix time of the last unclean end, or 0 if none is stored */
     bool has_leftovers;       /* the row has records that are forgotten or invalid, and therefore not in the table */
-    bool is_invalid;          /* some could not be decoded */
-    bool is_postdated;        /* it was written later than now, by this clock */
+    bool is_invalid;          /* the stored records could not all be decoded */
+    bool is_postdated;        /* by this node's clock, the records were written in the future */
 };
 
 /* Appends a holder. capability is shorter than MESH_NAME_SIZE. */
 void quarantine_holders_add(struct quarantine_holders *list, uint64_t node, mesh_bytes capability, bool is_deleted);
 
-/* Load the rows, or take them from an edit. Call quarantine_rows_fini even after an error of store_load. */
+/* quarantine_rows_load loads the rows, and quarantine_rows_read takes them from an edit of the system rows. Call
+ * quarantine_rows_fini even after an error of store_load. */
 int quarantine_rows_load(struct store *store, struct quarantine_rows *rows);
 void quarantine_rows_read(const struct store_try *loaded, struct quarantine_rows *rows);
 void quarantine_rows_fini(struct quarantine_rows *rows);

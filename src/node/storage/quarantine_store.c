@@ -29,17 +29,19 @@
 enum { QUARANTINE_STORE_PERIOD_MS = 1000 };
 
 struct quarantine_store {
-    struct background job;  /* first */
+    struct background job;  /* must be first */
     struct mesh_node *node; /* constant, like the next field */
     bool keeps_holders;     /* the store is a database */
     bool redates;           /* the stored records are dated in the future, so the next synchronization writes them */
 
-    pthread_mutex_t lock;  /* a leaf; guards the fields below */
-    uint64_t unsaved_ends; /* unclean ends that this node has found, and the store lacks */
+    pthread_mutex_t lock;  /* a leaf lock; guards the fields below */
+    uint64_t unsaved_ends; /* the number of unclean ends that this node has found, and not yet saved */
     bool stopped;
-    uint64_t self;                    /* the node's hash; set at its first hold, because joining a cluster changes it */
-    struct quarantine_holders own;    /* the capabilities of which this node has held shards; is_deleted: retired */
-    struct quarantine_holders others; /* the holders at the node's start that have not linked since */
+    /* The node's hash; set when it first holds a shard, since joining a cluster changes it. */
+    uint64_t self;
+    /* The capabilities of which this node has held shards; is_deleted marks a retired one. */
+    struct quarantine_holders own;
+    struct quarantine_holders others; /* the holders that were stored at the node's start, and have not linked since */
 };
 
 /* Returns the node's store, or NULL. Not cached, because the test kit takes it from a node that crashes. */
@@ -66,8 +68,8 @@ static void quarantine_store_learn(struct runtime *rt, const struct quarantine_t
     quarantine_table_fini(&own);
 }
 
-/* Merges the stored time of the last unclean end. Returns whether it is in the future. It then counts as the present,
- * and must be written again, so that it does so only once. */
+/* Merges the stored time of the last unclean end. Returns whether it is in the future. Such a time counts as the
+ * present, and must be written again, so that it does not count as the present at every later load. */
 static bool quarantine_store_learn_unclean(struct runtime *rt, uint64_t wall_ms)
 {
     const uint64_t now_ms = clock_wall_ms();
@@ -97,7 +99,8 @@ static bool quarantine_store_is_behind(const struct quarantine_rows *rows, const
     return behind;
 }
 
-/* Returns a holder of a capability, or NULL. node: NULL for any. */
+/* Returns the holder of a capability with the hash *node, or any holder of it if `node` is NULL. Returns NULL if there
+ * is none. */
 static struct quarantine_holder *quarantine_store_find(const struct quarantine_holders *list, const char *capability,
                                                        const uint64_t *node)
 {
@@ -147,7 +150,8 @@ static int quarantine_store_save(struct quarantine_store *s, struct store *store
     struct quarantine_holders changed = {0};
     quarantine_store_compare_holders(s, &rows->holders, &changed);
     pthread_mutex_lock(&s->lock);
-    const uint64_t ends = s->unsaved_ends; /* read after the holders, so that it includes those that are deleted */
+    /* Read after the holders, so that the count includes the ends of those holders that are about to be deleted. */
+    const uint64_t ends = s->unsaved_ends;
     pthread_mutex_unlock(&s->lock);
     const bool is_postdated = quarantine_store_learn_unclean(rt, rows->unclean_wall_ms);
     const uint64_t unclean_wall_ms = ends > 0 || is_postdated ? quarantine_store_unclean_wall_ms(rt) : 0;
@@ -264,7 +268,8 @@ void quarantine_store_stop(struct quarantine_store *s)
     if (!has_work || store == NULL)
         return;
     store_read_health(store, &health);
-    /* A failing store has been logged. A holder row that stays only makes the next node cautious. */
+    /* A failing store is skipped; its failure is already logged. A holder row that stays behind only makes the next
+     * node assume an unclean end. */
     if (health.failing_since_ms == 0)
         (void)quarantine_store_synchronize(s, store);
 }
@@ -317,7 +322,7 @@ void quarantine_store_on_retire(struct quarantine_store *s, const struct capabil
         quarantine_store_request(s);
 }
 
-/* A C node with this hash (membership_hash_node) has linked. Does not block. */
+/* Notes that a C node with this hash (membership_hash_node) has linked. Does not block. */
 static void quarantine_store_on_peer(struct quarantine_store *s, uint64_t peer)
 {
     pthread_mutex_lock(&s->lock);
@@ -326,7 +331,7 @@ static void quarantine_store_on_peer(struct quarantine_store *s, uint64_t peer)
             s->others.at[i] = s->others.at[--s->others.count];
     const bool has_rows = s->own.count > 0;
     pthread_mutex_unlock(&s->lock);
-    if (has_rows) /* the peer may have deleted them during a partition */
+    if (has_rows) /* the peer may have deleted this node's holder rows during a partition */
         quarantine_store_request(s);
 }
 
@@ -375,7 +380,7 @@ int quarantine_spread_receive(struct node_link *link, mesh_bytes message)
     struct mesh_node *node = link->m->node;
     struct quarantine_record r;
     const int rc = quarantine_message_read(message, quarantine_now().now_ms, &r);
-    /* A peer that may only call also forwards records, which is no violation. */
+    /* A peer that may only call the capability also forwards its records. They are ignored, but are no violation. */
     if (rc == MESH_OK && rights_may_serve(node->rights, mesh_str(link->self.node), r.key.capability))
         quarantine_learn(&node->runtime, &r, link->self.node);
     return rc;
@@ -383,7 +388,8 @@ int quarantine_spread_receive(struct node_link *link, mesh_bytes message)
 
 /* ---- The runtime's hooks ---- */
 
-/* The saved messages of a durable process would notice the lift only at their next check. */
+/* Wakes a durable process whose quarantine is lifted. Its saved messages would otherwise wait until their next
+ * check. */
 static void quarantine_spread_wake(struct runtime *rt, const struct quarantine_key *key)
 {
     char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];

@@ -1,4 +1,4 @@
-/* Keeps a node's quarantine records in its store, and finds out whether a node has ended without a word.
+/* Keeps a node's quarantine records in its store, and finds out whether a node has ended uncleanly.
  *
  * A *synchronization* loads the stored rows, merges them with the node's records, and saves what the store lacks. It
  * runs in the background after each change, and is repeated until it succeeds. While an id is in quarantine, it also
@@ -35,17 +35,18 @@ void quarantine_store_start(struct quarantine_store *s);
 /* Ends the background work, and deletes the node's holder rows. Call it when the node's processes have ended. */
 void quarantine_store_stop(struct quarantine_store *s);
 
-/* Waits for the synchronizations that have been requested. False: until_ns has passed, or the node has stopped. */
+/* Waits for the synchronizations that have been requested. Returns false if until_ns has passed, or the node has
+ * stopped. */
 bool quarantine_store_await(struct quarantine_store *s, uint64_t until_ns);
 
-/* The node is about to hold a shard of a capability. follows_loss: a peer that served it has vanished. Does not
- * block. */
+/* Reports that the node is about to hold a shard of a capability. follows_loss: a peer that served the capability has
+ * vanished. Does not block. */
 void quarantine_store_on_hold(struct quarantine_store *s, const struct capability *cap, bool follows_loss);
 
 /* Saves the time of the unclean end that the node has noted for a lost peer. Does not block. */
 void quarantine_store_on_loss(struct quarantine_store *s);
 
-/* The node has retired a capability, whose holder row is then deleted. Does not block. */
+/* Reports that the node has retired a capability, whose holder row is then deleted. Does not block. */
 void quarantine_store_on_retire(struct quarantine_store *s, const struct capability *cap);
 
 /* ---- The runtime's hooks and the peers; call without a lock ---- */

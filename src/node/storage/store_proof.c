@@ -13,12 +13,12 @@
 #include "store/store.h"
 #include "store/system_rows.h"
 
-#define STORE_PROOF_ACCESS_NS UINT64_C(2000000000) /* the time that an access waits for its commit */
-#define STORE_PROOF_PROBE_NS UINT64_C(1000000000)  /* between two probes of the database */
+#define STORE_PROOF_ACCESS_NS UINT64_C(2000000000) /* how long an access to the stamps waits for its commit */
+#define STORE_PROOF_PROBE_NS UINT64_C(1000000000)  /* the interval between two probes of the database */
 
 enum {
     STORE_PROOF_STALL_MS = 3000, /* a store that is unproven for longer counts as failing */
-    STORE_PROOF_ROW_MS = 60000,  /* the row of an unlinked node may belong to a proof for this long */
+    STORE_PROOF_ROW_MS = 60000,  /* for this long, a proof may still need the row of an unlinked node */
 };
 
 /* ---- sessions; with the lock ---- */
@@ -47,7 +47,8 @@ static bool store_proof_poll(struct membership *m)
     return true;
 }
 
-/* An idle node would notice an outage only by failing a call. That matters if a peer could have served it. */
+/* Probes the database periodically while this node has peers and holds shards. An idle node would otherwise notice an
+ * outage only by failing a call, which a peer could have served. */
 static void store_proof_watch(struct membership *m)
 {
     struct cluster_stats stats;
@@ -81,8 +82,9 @@ void store_proof_after_run(struct membership *m)
 
 /* ---- withheld saves ---- */
 
-/* The cluster of a closed membership proves nothing, but needs no proof if no peer has the capability. The
- * processes of a ceded capability must end, so they wait for no proof. Requires the lock. */
+/* Returns whether a capability's saves can be trusted. Once the membership is closed, no proof can complete, but none
+ * is needed if no peer has the capability. The processes of a ceded capability must end, so they do not wait for a
+ * proof. Requires the lock. */
 static enum cluster_trust store_proof_trust(struct membership *m, mesh_bytes capability)
 {
     const enum cluster_trust trust = cluster_trust_of(m->cluster, capability);
@@ -177,17 +179,17 @@ void store_proof_add_health(struct membership *m, struct store_health *health)
  * A node has one row, under its name. The value has three big-endian numbers: the stamp (64 bits), the Unix time of the
  * write in milliseconds (64), and the node's creation (32). Each write also deletes the old rows of unlinked nodes. */
 
-enum { STAMP_ROWS_MAX = 4096 }; /* further ones are ignored; several times the largest cluster */
+enum { STAMP_ROWS_MAX = 4096 }; /* further rows are ignored; this is several times the largest cluster */
 enum { STAMP_ROWS_TIME_AT = 8, STAMP_ROWS_CREATION_AT = 16, STAMP_ROWS_VALUE_BYTES = 20 };
 
-/* Returns 0 for a malformed row. */
+/* Returns the number at offset `at` of a stamp row's value, or 0 if the row is malformed. */
 static uint64_t store_proof_number_at(const struct store_row *row, size_t at)
 {
     return row->value.len >= STAMP_ROWS_VALUE_BYTES ? load_be64((const uint8_t *)row->value.data + at) : 0;
 }
 
-/* A lost peer's recent row stays. The peer may be beyond a partition, and without its row it would fail the proofs with
- * the nodes on its side. Requires the lock. */
+/* Whether a stamp row is old, and belongs to an unlinked node. A lost peer's recent row stays: the peer may be beyond a
+ * partition, and without its row it would fail the proofs with the nodes on its side. Requires the lock. */
 static bool store_proof_is_obsolete(struct membership *m, const struct store_row *row, uint64_t now_ms)
 {
     const uint64_t written_ms = store_proof_number_at(row, STAMP_ROWS_TIME_AT);
@@ -216,7 +218,7 @@ static int store_proof_save_stamp(struct membership *m, const struct store_try *
     return rc;
 }
 
-/* stamps NULL: the access has failed. */
+/* Reports the stamps that an access has read to the cluster. `stamps` is NULL if the access has failed. */
 static void store_proof_report(struct membership *m, const struct cluster_stamp *stamps, uint32_t count)
 {
     pthread_mutex_lock(&m->lock);
@@ -248,7 +250,7 @@ static int store_proof_change(void *context, const struct store_try *loaded)
     return MESH_OK;
 }
 
-/* The cluster repeats a failed access itself, with a new stamp. */
+/* The job never fails, because the cluster repeats a failed access itself, with a new stamp. */
 static int store_proof_run(struct background *job)
 {
     struct membership *m = container_of(job, struct membership, proof.job);

@@ -22,26 +22,27 @@ struct store;
 struct store_health;
 struct store_save;
 
-/* Part of the membership, and guarded by its lock. */
+/* The state of the proof. It is part of the membership, and guarded by its lock. */
 struct store_proof {
-    struct store *store; /* constant; NULL: the node has no database */
-    /* The session if all capabilities are trusted, otherwise 0. Read without the lock; it publishes no other data. */
+    struct store *store; /* the node's database, or NULL if it has none; constant */
+    /* The store's session (store_session) if all capabilities are trusted, and otherwise 0. Read without the lock; it
+     * publishes no other data. */
     _Atomic uint64_t trusted_session;
-    uint64_t session, setbacks, replacements; /* of the store, as last reported */
-    struct store_save *withheld;              /* saves of that session, linked by `next` */
-    struct store_save *lost;                  /* saves of earlier sessions */
+    uint64_t session, setbacks, replacements; /* the store's counters, as last reported to the cluster */
+    struct store_save *withheld;              /* the withheld saves of `session`, linked by `next` */
+    struct store_save *lost;                  /* the withheld saves of earlier sessions */
     _Atomic uint64_t since_ns; /* since when saves are withheld, or 0; also read without the lock, and orders nothing */
-    _Atomic uint64_t doubted_ns; /* like since_ns: since when some capability is not trusted */
-    uint64_t stamp;              /* for the running job; 0: it only reads */
+    _Atomic uint64_t doubted_ns; /* since when some capability is not trusted, or 0; accessed like since_ns */
+    uint64_t stamp;              /* the stamp that the running job writes; 0 if it only reads */
     uint64_t probe_ns;           /* when the next probe of the database is due */
     struct background job;
-    struct elsewhere elsewhere; /* for any built-in store: whether the states are known to be in another */
+    struct elsewhere elsewhere; /* the notes that states are in another store; used with any built-in store */
 };
 
-/* Call while the membership is created, after its cluster. */
+/* Call it while the membership is being created, after its cluster. */
 void store_proof_init(struct membership *m);
 
-/* Bracket each run of the cluster. They require the lock. */
+/* Call these before and after each run of the cluster. They require the lock. */
 void store_proof_before_run(struct membership *m);
 void store_proof_after_run(struct membership *m);
 

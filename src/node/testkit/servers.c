@@ -14,7 +14,7 @@
 #include "base/web/web_url.h"
 #include "node/testkit/world.h"
 
-enum { SERVERS_PART_BYTES = 16 << 10 }; /* the most that libcurl passes at once */
+enum { SERVERS_PART_BYTES = 16 << 10 }; /* the most bytes that libcurl passes at once */
 
 /* The engine of one node. */
 struct servers_client {
@@ -24,17 +24,17 @@ struct servers_client {
 
 /* One request and its response. It lasts until the end of the test. */
 struct servers_exchange {
-    mesh_test_fetch seen; /* first; its views are owned */
+    mesh_test_fetch seen; /* must be first; the exchange owns the memory of its views */
     struct servers_exchange *next;
-    struct list open; /* while it has a transfer */
+    struct list open; /* links the exchange into the open ones while it has a transfer */
     struct servers_client *client;
     struct web_transfer *transfer;
-    uint64_t until_ns, silent_ns; /* its two deadlines */
+    uint64_t until_ns, silent_ns; /* the deadlines of the whole request, and of a silence */
     bool has_arrived, is_paused, is_cancelled;
 
-    unsigned status; /* 0: the test has sent no head */
+    unsigned status; /* the response's status; 0 until the test has sent the head */
     mesh_buf head, body;
-    size_t passed; /* of the body */
+    size_t passed; /* the bytes of the body that the node has been given */
     bool is_head_passed, has_end;
     enum web_error error;
 };
@@ -45,7 +45,7 @@ struct servers {
     mesh_test_serve_fn serve;
     void *context;
     bool is_serving;
-    const struct servers_observer *observer; /* or NULL */
+    const struct servers_observer *observer; /* may be NULL */
 };
 
 struct servers *servers_create(void)

@@ -14,10 +14,10 @@ struct servers;
 
 struct servers *servers_create(void);
 
-/* Follows the end of all nodes. */
+/* Call it after all nodes have ended. */
 void servers_destroy(struct servers *servers);
 
-/* Gives a starting node its engine. */
+/* Gives a starting node its simulated HTTP engine. */
 void servers_attach(struct servers *servers, struct runtime *rt);
 
 /* Delivers one request or part of a response, or times a request out. Returns false if nothing is ready. */
@@ -29,16 +29,17 @@ uint64_t servers_next_ns(const struct servers *servers);
 /* Hooks for a test that checks why requests end. None may be NULL, wait, or call a node. */
 struct servers_observer {
     void (*on_start)(const mesh_test_fetch *fetch, const struct mesh_node *sender);
-    /* status: 0 if the node has got no head. A kill closes requests without this call. */
+    /* `status` is 0 if the node has not received the response's head. Killing a node closes its requests without this
+     * call. */
     void (*on_end)(const mesh_test_fetch *fetch, enum web_error error, unsigned status);
-    void (*on_idle)(void); /* no request can advance; at least once before the clock moves */
+    void (*on_idle)(void); /* called when no request can advance; at least once before the clock moves */
 };
 
 /* The observer must last until the end of the test. */
 void servers_observe(struct servers *servers, const struct servers_observer *observer);
 
-/* Append to the response; only the first head counts. headers: a list of {Name, Value}. They do nothing after the end
- * of the response or of its transfer. */
+/* These append to a response; only the first head counts. `headers` is a list of {Name, Value}. They do nothing after
+ * the response or its transfer has ended. */
 void servers_send_head(mesh_test_fetch *fetch, unsigned status, mesh_term headers);
 void servers_send_data(mesh_test_fetch *fetch, mesh_bytes data);
 void servers_send_end(mesh_test_fetch *fetch, enum web_error error);

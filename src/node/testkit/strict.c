@@ -47,7 +47,7 @@ static mesh_bytes strict_field(const mesh_log_event *event, const char *key)
     return mesh_str("");
 }
 
-/* The last two are the reasons of returned posts. */
+/* Whether a cause names an error that faults produce. "crashed" and "dropped" are the reasons of returned posts. */
 static bool strict_names_fault(mesh_bytes cause)
 {
     static const char *const names[] = {"MESH_ETIMEOUT",  "MESH_ELOST",      "MESH_EMOVED",     "MESH_ESTOPPING",
@@ -74,7 +74,8 @@ static bool strict_is_excused(const struct simulation *s, const mesh_log_event *
     return false;
 }
 
-/* Prints the line itself, since the test may have turned the node's log off. */
+/* Fails the test for a log event. It prints the event's line itself, since the test may have turned the node's log
+ * off. */
 static void strict_fail(const struct simulation *s, const mesh_log_event *event, const struct strict_mistake *m)
 {
     const struct coroutine *c = coroutine_here();

@@ -9,7 +9,7 @@
 
 struct simulation;
 
-/* The member check_log of the world's simulation. */
+/* Implements the member check_log of the world's simulation. */
 void strict_check_log(struct simulation *s, const mesh_log_event *event);
 
 /* Whether this name in on_purpose excuses a mistake of strict.def. Any thread. */

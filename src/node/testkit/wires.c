@@ -28,7 +28,7 @@ struct wires_node {
     struct wires *wires;
     struct mesh_node *node;
     struct service service; /* the node's name and creation; its only action is send */
-    uint64_t lost_bytes;    /* untaken on links that have ended during its stop */
+    uint64_t lost_bytes;    /* the undelivered bytes of the links that have ended during the node's stop */
     const struct service *lost_peer;
     uint64_t fragment_ns; /* for transport_ops.last_fragment_ns */
     bool stopped, crashed;
@@ -79,10 +79,10 @@ struct wires_dial {
 struct wires {
     struct wires_node *members;
     struct wire_path *paths;
-    struct wire_end *ends; /* including those of ended links */
+    struct wire_end *ends; /* the ends of all links, including the links that have ended */
     struct wires_dial *dials;
     uint64_t packets;
-    struct wires_throttle *(*create_throttle)(void); /* for new links; or NULL */
+    struct wires_throttle *(*create_throttle)(void); /* creates the throttles of new links; may be NULL */
     bool relink;                                     /* a new link may have become possible */
     bool ended;                                      /* the test is ending: create no more links */
 };
@@ -159,13 +159,14 @@ static void wires_free_packet(struct wire_packet *p)
     free(p);
 }
 
-/* Returns the marked bytes in the throttle of a live link. With `mark`, it first marks all. */
+/* Returns how many marked bytes are still in the throttle of a live link. With `mark`, it first marks all bytes
+ * there. */
 static uint64_t wires_count_owed(const struct wire_end *e, bool mark)
 {
     return e->throttle != NULL && !e->lost && !e->down ? outbox_count_owed(&e->throttle->outbox, mark) : 0;
 }
 
-/* Call it when e's link ends. */
+/* Counts the undelivered bytes of e's link as lost, if e's node is stopping. Call it when the link ends. */
 static void wires_note_loss(const struct wire_end *e)
 {
     const uint64_t bytes = wires_count_owed(e, true);
@@ -272,7 +273,7 @@ static struct wire_end *wires_find_end(const struct wires_node *at, mesh_bytes p
 static int wires_on_control(void *context, mesh_bytes peer, const struct control *message, uint64_t sender)
 {
     struct wire_end *e = wires_find_end(context, peer);
-    struct outbox_message m = {.sender = ~sender, .rank = SEND_FORCED}; /* apart from the orders of requests */
+    struct outbox_message m = {.sender = ~sender, .rank = SEND_FORCED}; /* ~ avoids the `order` of any request */
     if (e == NULL || !e->up)
         return MESH_ENOPROCESS;
     LOCAL_BUF(control);
@@ -667,7 +668,7 @@ void wires_end(struct wires *wires)
 {
     wires->ended = true;
     for (struct wires_node *m = wires->members; m != NULL; m = m->next)
-        m->crashed = false; /* it is about to be stopped, and must see its links end first */
+        m->crashed = false; /* the node is about to be stopped, and must see its links end first */
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next)
         if (!e->lost)
             wires_drop_link(e);

@@ -30,14 +30,14 @@
 /* A wait without a timeout counts as hung if no event is due within this time after the last step. */
 #define WORLD_HANG_NS UINT64_C(3600000000000)
 
-enum { STEPS_MAX = 10000000 /* without the clock advancing */, WORLD_LAST_STEPS = 10000 };
+enum { STEPS_MAX = 10000000 /* the most steps without the clock advancing */, WORLD_LAST_STEPS = 10000 };
 
 /* A simulated node, which has exactly one worker. */
 struct world_member {
     struct world_member *next; /* the node started before this one */
     struct runtime *runtime;
     int64_t skew_ms; /* offset of the node's wall clock */
-    uint16_t number; /* from 1, in the order of their starts */
+    uint16_t number; /* the node's number; nodes are numbered from 1 in the order of their starts */
     bool frozen;
 };
 
@@ -45,7 +45,7 @@ struct world_member {
 struct world_store {
     struct world_store *next;
     mesh_store given;
-    bool is_own; /* from mesh_test_store; otherwise it is held for a killed node */
+    bool is_own; /* the store is from mesh_test_store; otherwise it is kept for a killed node */
 };
 
 struct world_queued_job {
@@ -58,12 +58,12 @@ struct world {
     uint64_t seed;
     struct world_member *members;
     uint32_t member_count;
-    uint16_t started;                     /* nodes, also those that have stopped */
-    uint64_t killed[UINT16_MAX / 64 + 1]; /* a bit for each node's number */
+    uint16_t started;                     /* the number of nodes started, including those that have stopped */
+    uint64_t killed[UINT16_MAX / 64 + 1]; /* the killed nodes, as a bit set by node number */
     struct world_store *stores;
     struct world_cleanup *cleanups;
-    struct list jobs;                    /* those that have not started */
-    const struct world_threads *threads; /* or NULL */
+    struct list jobs;                    /* the jobs that have not started */
+    const struct world_threads *threads; /* may be NULL */
     struct wires *wires;
     struct servers *servers;
     uint32_t source; /* next event source to try: 0 jobs, 1 links and servers, then the nodes */
@@ -119,7 +119,7 @@ _Noreturn void world_fail(const struct world *world, const char *function, const
 /* Like world_fail, and also lists the suspended handlers, which usually explain a hang. */
 static _Noreturn void world_fail_with_waits(struct world *world, const char *message)
 {
-    if (world->failing) /* listing them takes steps, which can fail again */
+    if (world->failing) /* listing the handlers takes steps, which can fail again */
         abort();
     world->failing = true;
     world->steps = 0;
@@ -170,7 +170,8 @@ static struct world_member *world_member_of(const struct world *world, const str
     return m;
 }
 
-/* A frozen node does not change, and a crashed one may have lost its store. */
+/* Checks the invariants of each node's store and durable layer. Frozen nodes are skipped: they do not change, and a
+ * crashed one may have lost its store. */
 static void world_check_invariants(const struct world *world)
 {
     for (const struct world_member *m = world->members; m != NULL; m = m->next) {
@@ -242,7 +243,7 @@ static enum worker_turn_result world_next_turn(struct world *world)
     enum worker_turn_result turn = world_offer_turn(world);
     if (turn == TURN_IDLE) /* the alarm of an idle worker may have started a job */
         turn = world_take_turn(world, 0, 0);
-    if (turn == TURN_IDLE && world->simulation.bounds_pools) /* a job may queue work, and wait as before */
+    if (turn == TURN_IDLE && world->simulation.bounds_pools) /* a job may queue work and resume its wait */
         turn = world->threads != NULL && world->threads->poll() ? TURN_USER : world_offer_turn(world);
     world->simulation.skew_ms = own_skew_ms;
     world->simulation.origin = own_origin;
@@ -432,7 +433,8 @@ void world_add_cleanup(struct world *world, struct world_cleanup *cleanup)
 void mesh_test_end(void)
 {
     struct world *world = world_here(__func__);
-    /* The stop would excuse a mistake in the work that is ready. That work may be endless. */
+    /* A strict test first runs the work that is ready, because the stop would excuse a mistake in it. The steps are
+     * limited, since that work may be endless. */
     for (int steps = 0; world->simulation.is_strict && steps < WORLD_LAST_STEPS && mesh_test_step();)
         steps++;
     world->simulation.is_ending = world->simulation.has_faults = true;
@@ -512,13 +514,13 @@ bool world_crash(struct world *world, struct mesh_node *node)
     if (m == NULL || world_has_killed(node))
         return false;
     m->frozen = world->simulation.has_faults = true;
-    log_set_level(&node->runtime.log, (mesh_log_level)0); /* below every message */
+    log_set_level(&node->runtime.log, (mesh_log_level)0); /* a level below that of every message */
     world->killed[m->number / 64] |= UINT64_C(1) << m->number % 64;
     if (node->durable.store != NULL) {
         store_hold(node->durable.store);
         world_keep_store(world, node->durable.store, false);
     }
-    state_close(&node->runtime); /* the store is replaced, so the end of the test cannot detach it */
+    state_close(&node->runtime); /* detach the store now: once it is replaced, the test's end cannot */
     node->state.store =
         (mesh_store){.size = sizeof(mesh_store), .save = world_save_nothing, .load = world_load_nothing};
     if (wires_has(world->wires, node))

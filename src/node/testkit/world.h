@@ -71,7 +71,7 @@ void world_add_cleanup(struct world *world, struct world_cleanup *cleanup);
  * mesh_test_end, because nothing else can free their resources. False: it is not a running node of the world. */
 bool world_crash(struct world *world, struct mesh_node *node);
 
-/* Whether the calling thread has a world, and that has killed the node. */
+/* Whether the calling thread has a world, and that world has killed the node. */
 bool world_has_killed(const struct mesh_node *node);
 
 /* Pauses a node's worker as SIGSTOP would, or lets it continue. Its links are not affected. */

@@ -68,7 +68,8 @@ static void separation_check_strategy(struct junction *j, const struct junction_
     if (status->dns_name != NULL && status->empty_ms != 0 && now_ms - status->empty_ms >= SEPARATION_RESTART_MS &&
         separation_report(j, apart, SEPARATION_NO_RECORDS, status->dns_name, s->ops->name))
         log_write(log, MESH_LOG_WARN, "DNS lists no nodes", log_name("name", mesh_str(status->dns_name)));
-    /* A peer that accepts this node shows that its predecessor has gone. A running twin soon announces itself again. */
+    /* Once a peer has accepted this node, an earlier node with the same name must have gone, so older announcements are
+     * ignored. If another node with this name is running, it soon announces itself again. */
     if (status->twin_ms > atomic_load_explicit(&j->linked_ms, memory_order_relaxed) &&
         now_ms - status->twin_ms < SEPARATION_TWIN_MS &&
         separation_report(j, apart, SEPARATION_TWIN, own, status->twin))
@@ -118,7 +119,8 @@ static void separation_check_solitude(struct junction *j, struct item_list *apar
                   log_name("name", mesh_str(name)), log_bytes("why", mesh_str(why)));
 }
 
-/* A copy of this node on another machine can be neither heard nor dialled, so only the log can tell that both serve. */
+/* Warns once if this node serves alone and its loopback name confines gossip to this machine. A copy of the node on
+ * another machine can be neither heard nor dialled, so only this warning can reveal that both serve. */
 static void separation_check_confinement(struct junction *j, const struct junction_strategy *s)
 {
     if (!s->status->is_confined || j->separation.has_logged_confinement || !separation_serves_alone(j))

@@ -82,7 +82,7 @@ mesh_hook_outcome mesh_hook_outcome_of(int error, mesh_term reply)
  *
  * A check compares texts, so it decodes nothing that a sender chose. */
 
-enum { HMAC_BYTES = 32, HMAC_HEX_LEN = 64, HMAC_BASE64_LEN = 43 /* without its padding */ };
+enum { HMAC_BYTES = 32, HMAC_HEX_LEN = 64, HMAC_BASE64_LEN = 43 /* the length without padding */ };
 
 static int api_http_hmac_compute(mesh_bytes key, const mesh_bytes *pieces, size_t count, uint8_t mac[HMAC_BYTES])
 {
@@ -147,7 +147,7 @@ static bool api_http_hmac_is_spelled(mesh_bytes given, const char *hex, const ch
     return CRYPTO_memcmp(plain, is_hex ? hex : base64, given.len) == 0;
 }
 
-/* An equals sign ends a label or begins the padding, so it is one more separator. */
+/* An equals sign either ends a label or begins the base64 padding, so it is treated as one more separator. */
 int mesh_hmac_check(mesh_bytes key, mesh_bytes signatures, const mesh_bytes *pieces, size_t count)
 {
     char hex[MESH_HMAC_SIZE], base64[MESH_HMAC_SIZE];

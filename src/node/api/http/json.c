@@ -28,7 +28,7 @@ enum { API_JSON_EMPTY, API_JSON_CLAIMED, API_JSON_READY };
 /* The content of a mesh_json_site: a cache of types. A site that is too small for them stays empty. */
 struct api_json_site {
     _Atomic uint64_t state;      /* the release of READY pairs with the acquire in api_json_type_of */
-    struct catalog_type types[]; /* in the graph's order; their parts follow them */
+    struct catalog_type types[]; /* the types, in the graph's order; their parts follow them */
 };
 
 /* Returns the size of a site for the graph, and sets *types to their number. */
@@ -56,8 +56,8 @@ static void api_json_cache(struct api_json_site *site, const struct type_graph *
     atomic_store_explicit(&site->state, API_JSON_READY, memory_order_release);
 }
 
-/* Sets *type to that of a shape, or of a field table if `memory` is NULL. Unless it is cached, it is built in the
- * zeroed graph, which needs type_graph_fini in any case. Errors: MESH_EINVAL. */
+/* Sets *type to the type of `source`, which is a shape, or a field table if `memory` is NULL. A type that is not cached
+ * is built in the zeroed `graph`. The caller must always call type_graph_fini. Errors: MESH_EINVAL. */
 static int api_json_type_of(mesh_json_site *memory, const void *source, struct type_graph *graph,
                             const struct catalog_type **type, mesh_reason *why)
 {
@@ -94,7 +94,8 @@ static int api_json_error(int error)
     return error == MESH_EBADTERM || error == MESH_ETOOBIG || error == MESH_ENOMATCH ? MESH_EBADJSON : error;
 }
 
-/* A syntax error ends with the unexpected token, which is left out if the text may reach the log. */
+/* Parses a document. The text of a syntax error ends with the unexpected token, which is cut off if the text may reach
+ * the log. */
 static int api_json_parse(mesh_bytes json, mesh_buf *buf, mesh_reason *why)
 {
     const int rc = convert_read_document(json, buf, why);
@@ -153,8 +154,8 @@ int mesh_term_from_json(mesh_bytes json, mesh_buf *buf, mesh_reason *why)
 
 /* ---- Writing ---- */
 
-/* Writes a term whose type has this site and source, or no type if the source is NULL. error: that of making the term,
- * which is returned if it is not MESH_OK. The check of the term bounds the recursion of the encoder, unless the
+/* Writes a term whose type has this site and source, or no type if the source is NULL. `error` is the result of making
+ * the term, and is returned if it is not MESH_OK. The check of the term bounds the recursion of the encoder, unless the
  * term is known to be valid and shallow. */
 static int api_json_write(int error, mesh_json_site *site, const void *source, mesh_term term, bool is_shallow,
                           unsigned flags, mesh_buf *buf, mesh_reason *why)
@@ -195,7 +196,8 @@ int mesh_to_json(mesh_buf *buf, mesh_arg value, unsigned flags, mesh_reason *why
         return MESH_OK;
     LOCAL_BUF(map);
     const int rc = mesh_struct_build(&map, value, why);
-    const mesh_field *fields = flags != 0 ? value.as.object.fields : NULL; /* only a flag needs the types */
+    /* The types are needed only if a flag is set. */
+    const mesh_field *fields = flags != 0 ? value.as.object.fields : NULL;
     return api_json_write(rc, NULL, fields, mesh_buf_term(&map), map.sound == map.len, flags, buf, why);
 }
 

@@ -42,14 +42,14 @@ static void invoke_run_all(mesh_node *node, struct call_all *calls, int rc)
 struct invoke_many {
     struct call_all calls;
     mesh_node *node;
-    const mesh_request *to; /* NULL is an error of every call */
+    const mesh_request *to; /* the requests; if NULL, every call fails */
     const mesh_typed_method_ *method;
     mesh_term payload;
     uint8_t *results;              /* may be NULL */
     mesh_invoke_outcome *outcomes; /* may be NULL */
     bool keeps_reasons;
     struct arena *memory;
-    mesh_invoke_outcome first; /* of the first call that has failed */
+    mesh_invoke_outcome first; /* the outcome of the first call that has failed */
     size_t first_at;
 };
 
@@ -71,7 +71,7 @@ static int invoke_explain(const struct invoke_many *many, size_t i, int error)
     return api_call_public_error("mesh_invoke_all", &named, error);
 }
 
-/* Without memory, the reason is nil. */
+/* Copies a reply's reason into the arena. Returns nil if reasons are not kept, or if out of memory. */
 static mesh_term invoke_copy_reason(struct invoke_many *many, const mesh_result *reply)
 {
     const mesh_term reason = reply->value;
@@ -133,7 +133,7 @@ static void invoke_keep_all(struct invoke_many *many, mesh_result *reply)
     uint8_t *room = reply != NULL ? result_extend(reply, invoke_move_all(many, NULL)) : NULL;
     if (room != NULL) {
         (void)invoke_move_all(many, room);
-    } else if (reply != NULL) { /* without one, no result points to the arena: invoke_lacks_memory */
+    } else if (reply != NULL) { /* without a reply, no result points into the arena (invoke_lacks_memory) */
         many->first = (mesh_invoke_outcome){MESH_OK, term_nil()};
         for (size_t i = 0; i < many->calls.count; i++) /* MESH_ENOMEM would mean that the calls had no effect */
             invoke_take(&many->calls, i, MESH_ENOREPLY, &(mesh_result){.value = term_nil()});
@@ -169,7 +169,7 @@ int invoke_all(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh
     invoke_keep_all(&many, reply);
     if (reply != NULL)
         reply->value = many.first.reason;
-    if (many.first.error == MESH_EREFUSED) /* a later call may have replaced the record of the first failure */
+    if (many.first.error == MESH_EREFUSED) /* record it again: a later call may have replaced the record */
         return invoke_note_refusal(many.method, many.first.reason);
     return many.first.error != MESH_OK ? invoke_explain(&many, many.first_at, many.first.error) : MESH_OK;
 }

@@ -20,11 +20,12 @@
 
 struct invoke_pending {
     const mesh_typed_method_ *method;
-    mesh_form_ form; /* its key is not valid */
+    mesh_form_ form; /* a copy of the caller's form; its key must not be used */
     max_align_t value[];
 };
 
-/* A callback's result only borrows its message, which the reader may change, since the call has been answered. */
+/* A callback's result only borrows the call's message. The reader of the result may still change that message, since
+ * the call has been answered. */
 static void invoke_on_done(void *context, int error, const mesh_result *result)
 {
     struct invoke_pending *pending = context;
@@ -92,7 +93,8 @@ void invoke_open_completion(mesh_completion *completion)
     arena_free(memory);
 }
 
-/* Each file that declares a method has its own description of it, and a reload may have changed its types. */
+/* Whether two descriptions are of the same method with the same types. Each file that declares a method has its own
+ * description of it, and a reload may have changed its types. */
 static bool invoke_is_same_method(const mesh_typed_method_ *a, const mesh_typed_method_ *b)
 {
     return a == b ||

@@ -57,7 +57,7 @@ static int invoke_keep(const mesh_field *row, void *value, struct arena *memory,
 {
     if (invoke_give_to_caller(memory, kept_reply))
         return MESH_OK;
-    assert(kept_reply != NULL); /* invoke_lacks_memory */
+    assert(kept_reply != NULL); /* invoke_lacks_memory has refused the call otherwise */
     const size_t size = fields_measure(row, value);
     uint8_t *room = result_extend(kept_reply, size);
     if (room != NULL)
@@ -71,8 +71,8 @@ void invoke_set_default(const mesh_field *row, void *value)
     (void)fields_set_value_default(row, memset(value, 0, row->size));
 }
 
-/* Reads a term, or the frame that is the reply's value, into a result. The reply of a caller that keeps it, or
- * whose result cannot hold the frame, becomes a term. */
+/* Reads a term, or the frame that is the reply's value, into a result. The reply is converted to a term if the caller
+ * keeps it, or if its frame cannot be read into the result. */
 static int invoke_decode(const mesh_typed_method_ *method, void *value, const mesh_term *term, mesh_result *reply,
                          bool is_kept, struct fields_input *in, struct fields_fault *fault)
 {
@@ -121,7 +121,8 @@ int invoke_note_refusal(const mesh_typed_method_ *method, mesh_term reason)
     return diagnosis_explain("mesh_invoke", MESH_EREFUSED, "%s has refused", method->name);
 }
 
-/* Ends a call whose reply is not simply the result. misfit: as for mesh_cpp_open_reply; an error has set the fault. */
+/* Ends a call whose reply is not simply the result. `misfit` is as for mesh_cpp_open_reply. If it is an error, *fault
+ * describes it. */
 static OFF_PATH int invoke_open_reply(const struct invoke_target *t, mesh_result *reply, int misfit,
                                       struct fields_fault *fault)
 {
@@ -205,7 +206,7 @@ static int invoke_finish(const mesh_frame_ *frame, mesh_result *reply, bool is_k
 int invoke_read_into(const mesh_typed_method_ *method, mesh_result *reply, void *out, struct arena **memory)
 {
     const int rc = invoke_finish(&(mesh_frame_){.method = method, .result = out}, reply, false, memory);
-    if (rc != MESH_OK && frame_is(reply->value)) /* memory is short */
+    if (rc != MESH_OK && frame_is(reply->value)) /* there was no memory to convert the frame */
         reply->value = term_nil();
     return rc;
 }
@@ -331,8 +332,8 @@ static OFF_PATH int invoke_end_call(struct call_outcome outcome, const mesh_requ
     return rc;
 }
 
-/* A handler or task of the node sends a frame here, and reads most replies without a mesh_result. The node of a running
- * coroutine is live, unless it is stopping, which call_find_caller tests. */
+/* The fast path: a handler or task of the node sends a frame, and reads most replies without a mesh_result. The node of
+ * a running coroutine is live, unless it is stopping, which call_find_caller tests. */
 PATH_ENTRY int mesh_invoke_frame(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh_frame_ *frame)
 {
     const char *module = frame->method->module;

@@ -32,8 +32,8 @@ int invoke_address(mesh_node *node, const mesh_request *to, const mesh_typed_met
                    mesh_request *request);
 
 /* Reads the reply of a call that has succeeded, and sets *out, which may be NULL, only on success. Its strings and
- * lists go to *memory. The reply must hold its message. After an error, its value is a term: the reason or the misfit.
- * Errors: MESH_EREFUSED, MESH_ENOMATCH, MESH_ENOMEM. */
+ * lists go to *memory. The reply must hold its message. After an error, its value is a term: the reason, or the reply
+ * that does not fit. Errors: MESH_EREFUSED, MESH_ENOMATCH, MESH_ENOMEM. */
 int invoke_read_into(const mesh_typed_method_ *method, mesh_result *reply, void *out, struct arena **memory);
 
 /* Records that a method has refused, for the failure of the calling handler. Returns MESH_EREFUSED. */
@@ -56,7 +56,7 @@ int invoke_all(mesh_node *node, const mesh_request *to, mesh_result *reply, mesh
 
 /* ---- forms.c ---- */
 
-/* Gives a completion that has just been taken its typed outcome, if it is one of mesh_invoke_queued. */
+/* If a completion that was just taken from its queue belongs to mesh_invoke_queued, sets its typed outcome. */
 void invoke_open_completion(mesh_completion *completion);
 
 #endif

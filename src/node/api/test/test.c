@@ -59,7 +59,7 @@ static struct actor *api_test_find_process(const struct class *class, mesh_bytes
     return NULL;
 }
 
-/* Returns the number of messages for handlers that m stands for. */
+/* Returns how many messages for handlers m contains; a pack has several. */
 static size_t api_test_count_messages(const struct message *m)
 {
     if (m->kind == MESSAGE_PACK)
@@ -88,7 +88,7 @@ static mesh_term api_test_term_of(mesh_term value)
     return (mesh_term){term->bytes, (size_t)(frame_write_term(value, term->bytes) - term->bytes), MESH_TERM_SOUND};
 }
 
-/* Stores the messages that m stands for, from the index `at` on. */
+/* Stores the messages that m contains in `messages`, from the index `at` on. */
 static void api_test_read_messages(const struct message *m, size_t at, mesh_test_message *messages, size_t max)
 {
     static const mesh_test_kind kinds[] = {

@@ -40,7 +40,7 @@ static void test_require(const mesh_test_client *c, int rc)
         world_fail(c->world, "a test's client", mesh_strerror(rc));
 }
 
-/* Appends a term as text. built: the result of building it. */
+/* Appends a term as text. `built` is the result of building the term. */
 static void test_append_text(mesh_test_client *c, mesh_buf *to, int built, const mesh_buf *term)
 {
     LOCAL_BUF(text);
@@ -313,7 +313,7 @@ struct test_hook {
     struct world_cleanup cleanup; /* must be first */
     bool is_done;
     int error;
-    mesh_term reply; /* owned */
+    mesh_term reply; /* the hook owns this term */
 };
 
 static void test_hook_free(struct world_cleanup *cleanup)

@@ -22,7 +22,7 @@
 #include "node/api/plugin_table.h"
 #include "node/core/running_nodes.h"
 
-/* A child returns after its slice, so only a single value can exceed the timeout. */
+/* A child returns after trying values for TRIAL_SLICE_NS, so only a single slow value can exceed the timeout. */
 enum { TRIAL_BATCH_BYTES = 4 << 20, TRIAL_SLICE_NS = 500000000, TRIAL_TIMEOUT_MS = 10000, TRIAL_BYTES_PER_MS = 4096 };
 
 /* The value that is being tried. */
@@ -73,8 +73,9 @@ static void trial_add_example(struct trial_tally *y, mesh_bytes id)
     }
 }
 
-/* Counts a value once, however often it is called: a list may repeat an unknown field, and a slow child is killed at
- * any instruction and replaced (canary.h). So each store after a fence commits the stores before it. */
+/* Counts the current value once, however often this is called for it: a list may repeat an unknown field, and a slow
+ * child may be killed at any instruction and replaced (canary.h). The fences order the writes, so that each takes
+ * effect only after those that it depends on. */
 static void trial_count(const struct trial_step *s, enum trial_outcome outcome, const char *detail)
 {
     struct trial_tally *y = trial_find(s, outcome, detail);

@@ -17,8 +17,8 @@ enum trial_outcome {
     TRIAL_SKIPPED, /* not tried, because the decoder has crashed on an earlier value */
     TRIAL_UNLISTED,
     TRIAL_NO_MODULE,
-    TRIAL_UNKNOWN_FIELD, /* counted in addition to another outcome */
-    TRIAL_UNSTABLE,      /* also additional: a conversion would change or refuse its own result */
+    TRIAL_UNKNOWN_FIELD, /* counted in addition to the value's other outcome */
+    TRIAL_UNSTABLE,      /* a conversion would change or refuse its own result; also counted in addition */
     TRIAL_REFUSED,
     TRIAL_CRASHED,
     TRIAL_OUTCOMES
@@ -35,7 +35,7 @@ struct trial_tally {
     char space[TRIAL_EXAMPLES][80];
 };
 
-/* The memory that the children write. */
+/* The memory that the child processes share with the parent, and write their results to. */
 struct trial_shared {
     size_t next; /* offset in the batch of the value to try */
     bool is_loaded, has_crashed;
@@ -54,7 +54,7 @@ struct trial {
 
 /* A state, a row, or a message for `module`, which the process `id` has saved. */
 struct trial_value {
-    uint64_t number; /* unique, and not 0 */
+    uint64_t number; /* identifies the value; unique, and not 0 */
     struct schema_id part;
     mesh_bytes module, id, key, bytes;
 };

@@ -122,7 +122,8 @@ static bool type_check_read_message(const struct store_row *row, struct trial_va
     return rc == MESH_OK;
 }
 
-/* Tries a fetch's messages. The event message is wrapped, since no codec reads the nil in the event's place. */
+/* Tries a fetch's messages. The event message is wrapped in a tuple, since it has nil in the event's place, which no
+ * codec reads. */
 static int type_check_try_fetch(struct type_check *c, const struct fetch_record *f, struct trial_value v)
 {
     LOCAL_BUF(event);
@@ -289,7 +290,7 @@ static int type_check_accept(struct type_check *c, const char *given)
 
 /* ---- The report ---- */
 
-/* mesh_str tests for NULL, after which gcc 14 and clang-tidy warn that the array may be NULL. */
+/* Avoids mesh_str: it tests for NULL, after which gcc 14 and clang-tidy warn that the array may be NULL. */
 static mesh_bytes type_check_module_name(const struct type_check *c)
 {
     return (mesh_bytes){c->module, strlen(c->module)};
@@ -335,14 +336,15 @@ static void type_check_report_tally(struct type_check *c, const struct trial_tal
 {
     const bool is_unknown = y->outcome == TRIAL_UNLISTED && type_check_lists(&c->records, y->module, NULL);
     const enum schema_verdict verdict = is_unknown ? SCHEMA_UNCHECKED : type_check_outcomes[y->outcome].verdict;
-    const bool is_recorded = type_check_lists(&c->records, y->module, y->path); /* then a difference has the remedy */
+    /* If the part has a record, its difference already states the remedy. */
+    const bool is_recorded = type_check_lists(&c->records, y->module, y->path);
     char effect[SCHEMA_TEXT_BYTES], ids[256];
     mesh_reason reason;
     mesh_term list = {0};
     LOCAL_ITEMS(examples);
     for (size_t i = 0; i < TRIAL_EXAMPLES && y->examples[i].len > 0; i++)
         ITEMS_ADD(&examples, "~b", y->examples[i]);
-    (void)items_list(&examples, &list); /* an empty term fails below */
+    (void)items_list(&examples, &list); /* after an error the term is empty, which fails below */
     reason_write(&reason, "%s%s", type_check_outcomes[y->outcome].effect, y->detail.text);
     ITEMS_ADD(&c->data, "%{verdict: ~s, module: ~s, path: ~s, count: ~u, examples: ~t, reason: ~s}",
               schema_verdict_name(verdict), y->module, y->path, y->count, list, reason.text);
@@ -435,7 +437,8 @@ static int type_check_run(struct type_check *c)
         type_check_report_tally(c, &c->next.shared->tallies[i]);
     for (struct item_cursor at = items_of(c->next.modules); type_check_next_module(&at, &m);) {
         snprintf(c->module, sizeof c->module, "%.*s", (int)m.name.len, (const char *)m.name.data);
-        if (m.saves && type_check_selects(c, m.name) && !c->misreads) /* advice would pin the wrong tags */
+        /* After a misread, advice would pin the wrong tags. */
+        if (m.saves && type_check_selects(c, m.name) && !c->misreads)
             schema_advise(m.schema, type_check_report, c);
     }
     snprintf(c->module, sizeof c->module, "*");
