@@ -450,7 +450,8 @@ static void crash_install_traces(void)
     struct sigaction now;
     struct sigaction ours = {.sa_sigaction = crash_on_trace, .sa_flags = SA_SIGINFO | SA_ONSTACK | SA_RESTART};
     sigfillset(&ours.sa_mask);
-    for (size_t i = 0; i < CRASH_SIGNALS; i++) /* so that a crash of this handler is reported */
+    /* Leave the fatal signals unblocked, so that a crash of this handler is reported. */
+    for (size_t i = 0; i < CRASH_SIGNALS; i++)
         sigdelset(&ours.sa_mask, crash_signals[i].number);
     sigaction(CRASH_TRACE_SIGNAL, NULL, &now);
     crash_installed.traces = (now.sa_flags & SA_SIGINFO) == 0 && now.sa_handler == SIG_DFL &&

@@ -303,7 +303,7 @@ static void crash_limit_repeats(struct runtime *rt, const struct crash *latest)
 /* Moves a crashed thread's worker to a new thread. No membarrier is needed: the old thread never uses it again. */
 static void crash_replace_thread(struct runtime *rt, struct thread_slot *thread)
 {
-    thread->watched_reported = true; /* do not report it as stuck */
+    thread->watched_reported = true; /* do not report the crashed thread as stuck */
     if (atomic_load_explicit(&thread->taken, memory_order_acquire) == SLOT_TAKEN)
         return; /* the watchdog has moved the worker already */
     atomic_store_explicit(&thread->taken, SLOT_TAKEN, memory_order_release);

@@ -20,7 +20,7 @@ static OFF_PATH int reply_check_and_send(mesh_from from, const uint8_t *data, si
     struct coroutine *c = coroutine_here();
     if (c == NULL || c->current != m || m->kind != MESSAGE_CALL ||
         ticket_value(c->current) != from.ticket - TICKET_OPEN)
-        return rc; /* not the running call, for which a late reply would look like a second one */
+        return rc; /* this is not the running call, the only one for which a late reply can be told from a second one */
     if (rc == MESH_EREPLIED && c->has_replied)
         hazard_report(c, HAZARD_SECOND_REPLY, NULL);
     c->has_replied = c->has_replied || rc == MESH_OK;

@@ -11,8 +11,8 @@
 #include "actor/runtime/typed/scratch.h"
 #include "base/term/local_buf.h"
 
-/* A handler that does not return the error crashes too. A typed method's scratch keeps it from replying, and the
- * request to stop takes a process that is not durable off the fast path. */
+/* The process crashes even if its handler does not return the error. Creating a scratch keeps a typed method from
+ * replying, and the request to stop takes a process that is not durable off the fast path. */
 int mesh_crash(mesh_process *self, mesh_term reason)
 {
     if (check_is_foreign(self, __func__))

@@ -243,7 +243,8 @@ const char *diagnosis_hint(int error, mesh_term reason)
     return error > 0 && (size_t)error < sizeof hints / sizeof *hints && hints[error] != NULL ? hints[error] : "";
 }
 
-/* Whether a message has a string in the place of its method, which names none and so may be data. */
+/* Whether a failure's reason says that the message had a string in place of its method. Such a string names no method,
+ * and so may be data. */
 static bool diagnosis_is_stray_string(mesh_term reason)
 {
     (void)mesh_match(reason, "{:refused, ~t}", &reason);

@@ -55,9 +55,10 @@ void diagnosis_check_bytes(const struct coroutine *c, const char *member, mesh_b
  * input can cause is reported only if the callback has also changed saved data (has_changed). */
 void diagnosis_check_ignored(struct coroutine *c, bool has_changed);
 
-/* Whether an error text may quote the value at an address, which it may outside a process. In a process or its tasks,
- * such a text ends in the log, unless the value is part of the call that is being handled: then it goes back to the
- * caller, who has sent the value. NULL stands for a value of unknown origin. Any thread. */
+/* Whether an error text may quote the value at an address. Outside a process it always may. In a process or its tasks
+ * it may not, because the text ends up in the log. The exception is a value in the call that is being handled, since
+ * the text then goes back to the caller, who has sent the value. NULL stands for a value of unknown origin. Any
+ * thread. */
 bool diagnosis_may_quote(const void *at);
 
 /* Returns the usual remedy for a failure with this error or reason, or "". Any thread. */

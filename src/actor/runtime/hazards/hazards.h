@@ -37,15 +37,16 @@ struct hazard_site {
 void hazard_report_at(struct runtime *rt, enum hazard hazard, const struct hazard_site *site);
 
 /* These read the on_purpose of a module, which may be NULL. hazard_next_name sets *name to a view of the first name in
- * *list and advances that, or returns false at the end. */
+ * *list and advances *list, or returns false at the end. */
 bool hazard_next_name(const char **list, mesh_bytes *name);
 bool hazard_is_listed(const char *list, const char *name);
 
 /* Whether a hazard has this name. */
 bool hazard_has_name(mesh_bytes name);
 
-/* Whether `module` lists the hazard `name` in on_purpose. If the list of modules at `newest` lacks `module`, any module
- * that lists the hazard counts. hazard_report_named reports a hazard of a module that the node may lack. */
+/* hazard_is_intended tells whether `module` lists the hazard `name` in on_purpose. If the list of modules at `newest`
+ * lacks `module`, it tells whether any module does. hazard_report_named reports a hazard of a module that the node may
+ * lack. */
 bool hazard_is_intended(const struct module *newest, mesh_bytes module, const char *name);
 void hazard_report_named(struct runtime *rt, enum hazard hazard, const char *module, mesh_log_field place,
                          mesh_bytes id);

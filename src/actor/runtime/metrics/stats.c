@@ -82,7 +82,7 @@ OFF_PATH uint32_t stats_begin_timed(struct worker *w, struct timing *t)
 OFF_PATH void stats_time_call(struct worker *w, struct timing *t, uint64_t since_ns)
 {
     const uint64_t now_ns = worker_fresh_clock(w), took_ns = now_ns > since_ns ? now_ns - since_ns : 0;
-    if (t->skip < 0 && took_ns >= TIMING_EXACT_NS) /* it stands for no other call, so the next one is timed */
+    if (t->skip < 0 && took_ns >= TIMING_EXACT_NS) /* a long call stands for no other call, so the next one is timed */
         t->skip = 0;
     (void)timing_end(t, t->skip < 0 ? stats_begin_timed(w, t) : 0, took_ns);
 }
@@ -237,7 +237,7 @@ static int stats_resolve_filter(struct runtime *rt, const char *capability, cons
 static struct stats_sums *stats_sum(struct runtime *rt, const struct stats_filter *q)
 {
     struct stats_sums *sums = must_calloc(1, sizeof *sums);
-    pthread_mutex_lock(&rt->lock); /* so that no counts move to CLASS_UNLISTED meanwhile */
+    pthread_mutex_lock(&rt->lock); /* the lock keeps counts from moving to CLASS_UNLISTED meanwhile */
     const uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_relaxed);
     for (uint32_t i = 0; i < classes; i++) {
         const struct class *c = runtime_class_at(rt, i);

@@ -24,7 +24,7 @@ struct runtime;
 /* The statistics of one class on one worker. Only that worker writes them; any thread reads. */
 struct class_stats {
     _Atomic uint64_t count[COUNTERS];
-    uint32_t turns; /* the turns (worker.h) of the latest timed handler, which untimed ones are charged too */
+    uint32_t turns; /* the turns (worker.h) that the latest timed handler cost; untimed handlers are charged the same */
     struct timing handlers, calls;
     _Atomic uint64_t errors[MESH_ERROR_SLOTS]; /* the errors that senders have got, by error code (stats_note_error) */
     struct overload_starts starts; /* how the class's starts keep up (overload.h); not read by other threads */

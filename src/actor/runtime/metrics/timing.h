@@ -32,12 +32,12 @@ enum {
 
 /* A zeroed struct is empty. */
 struct timing {
-    int32_t skip;      /* the untimed events before the next timed one */
+    int32_t skip;      /* the number of untimed events before the next timed one */
     uint32_t bucket;   /* the histogram's bucket of last_ns */
     uint64_t last_ns;  /* the duration of the latest timed event below TIMING_EXACT_NS */
     uint64_t began_ns; /* when the latest timed event began */
-    uint32_t weight;   /* the number of events that it stands for */
-    uint32_t streak;   /* counts up to TIMING_STREAK */
+    uint32_t weight;   /* the number of events that the latest timed one stands for */
+    uint32_t streak;   /* the consecutive timed events that were frequent and short, up to TIMING_STREAK */
     struct histogram histogram;
 };
 

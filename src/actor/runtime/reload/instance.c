@@ -78,7 +78,8 @@ static bool instance_is_refusal(const mesh_process *self, int rc)
 {
     if (coroutine_void_error(self->coroutine) != MESH_OK)
         return false;
-    if (rc == MESH_ECRASHED) /* from mesh_crash or an exception, unless a callee has crashed or refused */
+    /* An error from mesh_crash or an exception is a refusal, unless a callee has crashed or refused. */
+    if (rc == MESH_ECRASHED)
         return self->reason.data != NULL && mesh_match(payload_term(&self->reason), "{:refused, _}") != MESH_OK;
     return rc == MESH_ENOMATCH || rc == MESH_EINVAL || rc == MESH_EBADTERM || rc == MESH_EBADJSON ||
            rc == MESH_ETOOBIG || rc == MESH_ENOROW || rc == MESH_ENOSTORE;

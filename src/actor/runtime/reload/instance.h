@@ -1,9 +1,9 @@
 /* The state of a process on a reloadable node: a separate allocation, with the version of the module that owns it.
  *
- * A class fixes the size of its actors, so there it reserves a struct instance instead of a state. The callbacks of the
- * registered module are forwarders, which the rest of the runtime calls like those of any module. They ignore their
- * `state` argument, and run as user code. Only the handlers, `conflict` among them, have none: process.c calls those of
- * the process's version directly. */
+ * A class fixes the size of its actors, so on such a node it reserves a struct instance instead of a state. The
+ * callbacks of the registered module are forwarders, which the rest of the runtime calls like those of any module. They
+ * ignore their `state` argument, and run as user code. Only the handlers, including `conflict`, have no forwarders:
+ * process.c calls those of the process's version directly. */
 #ifndef ACTOR_RUNTIME_RELOAD_INSTANCE_H
 #define ACTOR_RUNTIME_RELOAD_INSTANCE_H
 
@@ -21,8 +21,9 @@ struct coroutine;
 struct instance {
     _Atomic(struct module_version *) version; /* the version whose callbacks run; NULL until the module starts */
     void *state;
-    struct version_use use; /* how it is counted; this differs from `version` during a start or a switch */
-    bool is_parked;         /* a MESSAGE_RELOAD waits for its deferred replies */
+    /* How the process is counted (versions.h); this differs from `version` during a start or a switch. */
+    struct version_use use;
+    bool is_parked; /* a MESSAGE_RELOAD waits for the process's deferred replies */
 };
 
 /* Returns the instance of an actor whose class is reloadable. */
@@ -43,8 +44,8 @@ static inline void instance_set(struct actor *a, struct module_version *v, void 
     instance_of(a)->state = state;
 }
 
-/* Gives the running process a zeroed state of the version v, without freeing its previous one. False: no memory; it has
- * the version all the same, and a NULL state. */
+/* Gives the running process a zeroed state of the version v, without freeing its previous one. Without memory it
+ * returns false; the process then has the version v and a NULL state. */
 bool instance_create_state(struct coroutine *c, struct module_version *v);
 
 /* Counts the process under the version that it runs. refused: the version to which it could not switch, or NULL. Sends

@@ -49,7 +49,7 @@ static void reload_end_speculation(struct coroutine *c, enum callback callback, 
         if (c->step == NULL && actor_has_transfers(c->self.actor))
             c->self.runtime->fetches.withdraw(c);
     } else if (callback == IN_REPLACING_RESTORE) {
-        ties_resume(c); /* first, since it may move the new timers */
+        ties_resume(c); /* do this first, since it may move the new timers */
         reload_timers_replace(c->self.runtime, c->self.actor, spec);
     }
     (void)user_end(c);
@@ -115,7 +115,7 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
 static void reload_try_version(struct coroutine *c, struct module_version *v)
 {
     LOCAL_BUF(snapshot);
-    callback_mark_step(c); /* even if only the old version's snapshot runs */
+    callback_mark_step(c); /* mark the step even if only the old version's snapshot runs */
     const bool is_taken = reload_take_snapshot(c, &snapshot) == MESH_OK;
     const bool has_switched =
         is_taken && process_replace_state(c, mesh_buf_term(&snapshot), REPLACE_RELOAD, v) == MESH_OK;
@@ -185,8 +185,8 @@ bool reload_is_due(struct runtime *rt, const struct actor *a)
 
 enum { RELOAD_HAS_WAITED = 1 }; /* the code of the MESSAGE_RELOAD that has waited for the deferred replies */
 
-/* Drops or delays a MESSAGE_RELOAD, unless the process can switch now. One at a time waits for the deferred replies,
- * and is sent again after the last, like a request to release the process. */
+/* Drops or delays a MESSAGE_RELOAD, unless the process can switch now. Only one such message at a time waits for the
+ * deferred replies. Like a MESSAGE_RELEASE, it is sent again after the last of them. */
 static bool reload_postpones(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;

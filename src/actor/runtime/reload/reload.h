@@ -1,9 +1,9 @@
 /* The switch of a running process to the newest version of its module (versions.h).
  *
- * A switch is the handling of a MESSAGE_RELOAD, so for a durable process it is a step of its own. A process that is
- * behind makes one for itself before its next message; a sweep sends one to the idle ones. The old snapshot and the new
- * restore run while the old state is intact, so a refusal costs nothing but the attempt. The process then tries again
- * only for a later version.
+ * A switch is the handling of a MESSAGE_RELOAD, so for a durable process it is a step of its own. A process with
+ * outdated code creates that message itself, before its next one, and a sweep sends it to the idle processes. The old
+ * snapshot and the new restore run while the old state is intact, so a refusal costs nothing but the attempt. The
+ * process then tries again only for a later version.
  *
  * A restore whose process survives a refusal is a *speculation*. Its timers and, in a durable step, its output and its
  * changes to rows and tables are undone if it fails. */
@@ -24,9 +24,9 @@ struct reload_timers;
 
 struct reload_speculation {
     struct reload_speculation *outer; /* the enclosing speculation, or NULL */
-    uint64_t first_serial;            /* the timers that were set before it have lower serials */
-    struct reload_timers *timers;     /* the timers that it has set, or NULL */
-    struct reload_timers *cancelled;  /* the earlier ones that a typed handler has cancelled, or NULL */
+    uint64_t first_serial;            /* the timers that were set before the speculation have lower serials */
+    struct reload_timers *timers;     /* the timers that the speculation has set, or NULL */
+    struct reload_timers *cancelled;  /* the earlier timers that a typed handler has cancelled, or NULL */
 };
 
 /* Whether a process of a reloadable class should switch. Owner only. */
@@ -50,7 +50,8 @@ int reload_try_start(struct coroutine *c, enum callback callback, mesh_term snap
  * has no state, and its step is void if the speculation could not be undone. */
 int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term snapshot);
 
-/* Sends a MESSAGE_RELOAD to every process that is behind, at the pace of sweep.h. Any thread without a runtime lock. */
+/* Sends a MESSAGE_RELOAD to every process that runs outdated code, at the pace of sweep.h. Any thread without a runtime
+ * lock. */
 void reload_start_sweep(struct runtime *rt);
 
 /* ---- Timers: reload_timers.c ----
@@ -64,8 +65,9 @@ void reload_start_sweep(struct runtime *rt);
  * A timer is *held* if a typed actor has taken its handle. It ends with the state that may contain that handle, since a
  * timer that nobody can cancel any more could do harm. */
 
-/* Like timers_send_after, for user code. It records the timers of a speculation, in a plain module only those for its
- * own process. It ignores those that the terminate of a replaced state sets for its process: *timer is then zero. */
+/* Like timers_send_after, for user code. It records the timers that a speculation sets; in a plain module, only those
+ * for its own process. It ignores a timer that the terminate of a replaced state sets for its own process, and then
+ * zeroes *timer. */
 MUST_CHECK int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number,
                                         mesh_term message, mesh_timer *timer);
 
@@ -77,7 +79,7 @@ void reload_timers_free(struct runtime *rt, struct reload_speculation *spec);
 /* Whether a speculation has set a timer for its own process. */
 bool reload_timers_has_own(const struct reload_speculation *spec);
 
-/* Whether the speculation on c has set a single timer with the message of m. If so, sets *delay_ms to its delay.
+/* Whether the speculation on c has set a one-shot timer with the message of m. If so, sets *delay_ms to its delay.
  * Without memory it returns false, and counts that for the limit on timers. */
 bool reload_timers_find_next(const struct coroutine *c, const struct message *m, uint64_t *delay_ms);
 

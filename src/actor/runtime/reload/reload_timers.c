@@ -23,21 +23,24 @@
 
 /* The key by which timers are compared. Its hashes use the node's secret key, and include the receiver. */
 struct reload_key {
-    uint64_t method;  /* the hash of the method, if a typed actor sends it to itself; otherwise equal to `message` */
+    /* The hash of the method, if a typed actor sends the message to itself; otherwise equal to `message`. */
+    uint64_t method;
     uint64_t message; /* the hash of the message */
     uint64_t delay_ms;
 };
 
-/* In the lists of cancelled and of held timers, only `timer` is set. */
+/* An entry of a list of timers. In the lists of cancelled and of held timers, only `timer` is set. */
 struct reload_timer {
     struct reload_key key;
     mesh_timer timer;
-    uint64_t first_serial; /* timers with lower serials are older than its speculation */
-    uint64_t first_ns; /* in a process's list: when its first message is due; 0 once an earlier timer has sent that */
+    uint64_t first_serial; /* timers with lower serials are older than this timer's speculation */
+    /* In a process's list: when the timer's first message is due; 0 once an earlier timer has sent that message. */
+    uint64_t first_ns;
     bool repeats, is_own;
 };
 
-/* Only a process's `replacing` is sorted. There, entries with the same method are from the same speculation. */
+/* A list of timers. Only a process's `replacing` list is sorted. There, entries with the same method are from the same
+ * speculation. */
 struct reload_timers {
     size_t count, capacity;
     struct reload_timer at[];
@@ -62,7 +65,7 @@ static struct reload_key reload_timers_key(const struct coroutine *c, uint64_t n
     return (struct reload_key){method.len > 0 ? siphash13(rt->key, method.data, method.len) : hash, hash, delay_ms};
 }
 
-/* Returns false without memory. */
+/* Computes the key of the timer whose message is m. Returns false without memory. */
 static bool reload_timers_key_of(const struct coroutine *c, const struct message *m, struct reload_key *key)
 {
     mesh_term message = payload_value(&m->body);
@@ -102,7 +105,7 @@ static struct reload_timer *reload_timers_find(struct reload_timer *sorted, size
     return same != NULL ? same : bsearch(&wanted, sorted, count, sizeof wanted, reload_timers_compare_methods);
 }
 
-/* Returns a timer's entry in a list, which may be NULL; or NULL. */
+/* Returns a timer's entry in a list, or NULL if it has none. The list may be NULL. */
 static struct reload_timer *reload_timers_entry(struct reload_timers *list, mesh_timer timer)
 {
     for (size_t i = list != NULL ? list->count : 0; i-- > 0;)
@@ -134,8 +137,8 @@ static bool reload_timers_lists(const struct coroutine *c, bool is_own)
     return (c->speculation != NULL || c->step != NULL) && (is_own || actor_is_typed(c->self.actor));
 }
 
-/* Starts and records a timer of the process on c. Keys and ties outlast the program's code, so they have terms. All
- * memory whose size the message decides is allocated before the timer starts. */
+/* Starts and records a timer of the process on c. Keys and ties outlast the program's code, so they are made from terms
+ * and not from frames. All memory whose size the message decides is allocated before the timer starts. */
 static OFF_PATH int reload_timers_send_noted(struct coroutine *c, struct timers_delay delay, uint64_t number,
                                              mesh_term message, mesh_timer *timer)
 {
@@ -286,7 +289,8 @@ void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_sp
     relations_timers_of(a)->replacing = list;
 }
 
-/* Makes m, from a replaced timer, count as the first message of `later`. False: that has fired, or is cancelled. */
+/* Makes m, from a replaced timer, count as the first message of `later`. Returns false if `later` has already fired, or
+ * is cancelled. */
 static bool reload_timers_adopt(struct coroutine *c, struct reload_timer *later, struct message *m)
 {
     if (timers_due_ns(c->self.runtime, later->timer) != later->first_ns)
@@ -310,8 +314,8 @@ static struct reload_timers *reload_timers_replacing(const struct actor *a)
     return lists != NULL ? lists->replacing : NULL;
 }
 
-/* Sets *later to a timer that has replaced the one of the message m, or NULL. *is_same: it has that message and delay.
- * Returns false if there is no memory to find out. */
+/* Sets *later to a timer that has replaced the one of the message m, or NULL. Sets *is_same if both have the same
+ * message and delay. Returns false if there is no memory to find out. */
 static bool reload_timers_find_successor(const struct coroutine *c, const struct message *m,
                                          struct reload_timer **later, bool *is_same)
 {
@@ -347,8 +351,8 @@ int reload_timers_admit(struct coroutine *c, struct message *m)
 
 /* ---- Held timers ---- */
 
-/* Whether the process owes a reply, or the running handler can defer its own. In C, only handle_call and a method that
- * replies later can. In C++, the library knows only whether some method of the class can. */
+/* Whether the process owes a reply, or the running handler can defer its reply. In C, only handle_call and a method
+ * that replies later can. In C++, the library knows only whether some method of the class can. */
 static bool reload_timers_may_defer(const struct coroutine *c)
 {
     const mesh_module *module = &actor_module(c->self.actor)->declared;
@@ -403,7 +407,7 @@ struct reload_timers *reload_timers_detach_held(struct actor *a)
     return held;
 }
 
-/* The timers of the failed restore have been withdrawn. */
+/* Any held timers that the failed restore has set are withdrawn already, so their list is only freed. */
 void reload_timers_attach_held(struct actor *a, struct reload_timers *held)
 {
     free(reload_timers_detach_held(a));

@@ -90,7 +90,7 @@ bool versions_have_refusal(const struct module *m)
     return has_refusal;
 }
 
-/* change: 1, or UINT64_MAX to subtract one. The lock is held. */
+/* Adds a process to the counts of its versions (change is 1), or subtracts it (UINT64_MAX). The lock is held. */
 static void versions_add_use(struct module_versions *versions, struct version_use use, uint64_t change)
 {
     if (use.runs != NULL) {

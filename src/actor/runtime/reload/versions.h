@@ -1,8 +1,8 @@
 /* The versions of a module on a reloadable node, and the counts of the processes that run them.
  *
- * There the registered module only identifies the name: its callbacks forward to the version that each process runs
- * (instance.h). A version is a module of its own, and lives as long as the node. Classes, routes and statistics
- * therefore stay as they are at a reload. A node that is not reloadable has none of this.
+ * On such a node, the registered module only identifies the name: its callbacks forward to the version that each
+ * process runs (instance.h). A version is a module of its own, and lives as long as the node. Classes, routes and
+ * statistics therefore stay as they are at a reload. A node that is not reloadable has none of this.
  *
  * A version is *rejected* while its restore has refused a snapshot that an earlier version could read, and has accepted
  * none. The *serving* version is the newest that is not rejected: it runs init, and describes the module.
@@ -27,13 +27,14 @@ struct version_refusal;
 
 struct module_version {
     struct module module;
-    struct module_version *previous; /* NULL for the first; constant */
-    uint64_t reload;                 /* the number of the reload that has added it; constant */
+    struct module_version *previous; /* the version before this one, or NULL for the first; constant */
+    uint64_t reload;                 /* the number of the reload that has added this version; constant */
     _Atomic bool has_accepted, has_refused;
-    _Atomic bool has_saved;          /* its snapshot has succeeded in a switch */
-    uint64_t processes;              /* processes that run it. Like the next two, under module_versions.lock */
-    uint64_t switched;               /* processes that have ever switched to it */
-    uint64_t refusing;               /* processes whose last attempt to switch to it has failed */
+    _Atomic bool has_saved; /* this version's snapshot callback has succeeded in a switch */
+    /* The processes that run this version. module_versions.lock guards this field and the next two. */
+    uint64_t processes;
+    uint64_t switched;               /* the processes that have ever switched to this version */
+    uint64_t refusing;               /* the processes whose last attempt to switch to this version has failed */
     struct version_refusal *refusal; /* the first refusal, or NULL; under runtime->lock */
 };
 
@@ -45,7 +46,7 @@ struct module_versions {
 
 /* The reloads of a node. */
 struct reloads {
-    uint64_t count;    /* under runtime->lock, like the next field */
+    uint64_t count;    /* the number of reloads so far; under runtime->lock, like the next field */
     uint64_t refusals; /* numbers the first refusals of the versions */
     struct log_limit log_refusals;
     struct spin lock;     /* a leaf lock; guards the next field */
@@ -74,7 +75,7 @@ static inline struct module_version *versions_newest(const struct module *m)
     return atomic_load_explicit(&m->versions->newest, memory_order_acquire);
 }
 
-/* Returns v if it is not rejected, or else the latest such version before it. */
+/* Returns v if it is not rejected, or else the latest earlier version that is not. */
 struct module_version *version_serving_from(struct module_version *v);
 
 /* Returns the newest version as a module, or m itself if it has no versions. */
@@ -86,10 +87,10 @@ bool versions_can_switch(const struct module *m);
 /* Whether the newest version is rejected, or a running process has refused it. */
 bool versions_have_refusal(const struct module *m);
 
-/* How one process enters the counts. Both fields are NULL while it has not started. */
+/* How one process is counted in the versions of its module. Both fields are NULL while it has not started. */
 struct version_use {
     struct module_version *runs;
-    struct module_version *refused; /* the last version to which it could not switch, or NULL */
+    struct module_version *refused; /* the last version to which the process could not switch, or NULL */
 };
 
 /* Changes *use to `to`, and the counts with it. Owner of the process only. Returns the newest version; if a later one

@@ -169,7 +169,7 @@ void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard)
     spin_unlock(&local->lock);
     for (uint32_t place = UINT32_MAX, n; !held && (n = shard_read_members(cap, shard, &place, seen)) > 0;)
         for (uint32_t i = 0; i < n; i++)
-            if (seen[i].has_deferred) /* its move waits for deferred replies that will never be sent */
+            if (seen[i].has_deferred) /* the process's move waits for deferred replies that will never be sent */
                 (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_EXPIRE_REPLIES});
 }
 

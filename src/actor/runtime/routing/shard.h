@@ -45,7 +45,8 @@ void shard_reset_clients(struct runtime *rt, struct capability *cap, uint32_t sh
 
 bool shard_is_held(struct capability *cap, uint32_t shard);
 
-/* Whether a process may start without a start epoch (route.h): the shard is held, and has none left at another node. */
+/* Whether a process may start without a start epoch (route.h): the shard is held, and none of its processes remains on
+ * another node. */
 bool shard_is_free_to_start(struct capability *cap, uint32_t shard);
 
 /* The number of processes that run in the shard. */

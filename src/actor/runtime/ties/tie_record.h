@@ -29,17 +29,18 @@ enum tie_type { TIE_TIMER, TIE_INTERVAL, TIE_TOPIC, TIE_GROUP, TIE_NAME, TIE_GLO
 
 enum { TIE_ROW_NAME_BYTES = 8 };
 
-#define TIE_DELAY_MAX_MS (UINT64_C(1) << 40) /* above the 30 years that a timer may have */
+/* The longest delay in a record. It is above the 30 years that a timer may have. */
+#define TIE_DELAY_MAX_MS (UINT64_C(1) << 40)
 
 /* The origin of a timer, which the timers that its handler sets inherit (ties_chains.c). */
 struct tie_chain {
-    uint32_t generation; /* of the state that has set the first timer; a later state has a higher one */
+    uint32_t generation; /* the generation of the state that has set the first timer; a later state has a higher one */
     uint32_t root;       /* the phash2_binary of the first timer's message */
 };
 
 struct tie_record {
     enum tie_type type;
-    mesh_term subject; /* a view */
+    mesh_term subject; /* borrowed; the record does not own the term */
     uint64_t at_ms, delay_ms;
     bool is_of_start;
     struct tie_chain chain;
@@ -47,12 +48,13 @@ struct tie_record {
 
 struct runtime;
 
-/* The access to topics, groups and names, which belong to higher layers. A subject may be any valid term. */
+/* The hooks through which ties reach topics, groups and names, which belong to higher layers. A subject may be any
+ * valid term. */
 struct tie_hooks {
     /* Makes or ends a tie other than a timer, as user code of its process. Returns the error of the public function
      * that does so, or MESH_ENOMATCH. */
     int (*apply)(mesh_process *self, enum tie_type type, mesh_term subject, bool is_made);
-    /* Whether a local or global name is no longer that of the process `number`. Any thread. */
+    /* Whether the process `number` no longer has a local or global name. Any thread. */
     bool (*has_lost_name)(struct runtime *rt, uint64_t number, enum tie_type type, mesh_term subject);
 };
 
@@ -72,7 +74,8 @@ int tie_record_decode(mesh_bytes value, struct tie_record *record);
 /* Appends an encoded record to a series. MESH_ETOOBIG: that would exceed MESH_SNAPSHOT_MAX_BYTES. MESH_ENOMEM. */
 int tie_series_append(mesh_buf *series, mesh_bytes value);
 
-/* Takes the next record off a series of any bytes. Returns false at its end. A cut-off rest counts as one record. */
+/* Takes the next record off a series, which may contain any bytes. Returns false at the end of the series. A truncated
+ * remainder counts as one record. */
 bool tie_series_next(mesh_bytes *series, mesh_bytes *value);
 
 #endif

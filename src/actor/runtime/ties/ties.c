@@ -60,7 +60,8 @@ struct ties *ties_of(struct runtime *rt, struct actor *a)
     return lists->ties;
 }
 
-/* `residents` stays, so that ACTOR_MEMBER lasts until the groups have learned of the end. */
+/* Frees all ties of the list. `residents` is not reset, so that ACTOR_MEMBER stays set until the groups have learned of
+ * the process's end. */
 static void ties_empty(struct ties *t)
 {
     hash_table_fini(&t->table, NULL);
@@ -133,7 +134,8 @@ struct tie *ties_find(const struct ties *t, enum tie_type type, mesh_term subjec
     return (struct tie *)n;
 }
 
-/* t may be NULL. The ticket of a single timer closes when it fires. */
+/* Returns the tie of a timer, or NULL. t may be NULL. The ticket of a one-shot timer closes when the timer fires, so
+ * `ticket` may be open or closed. */
 static struct tie *ties_find_timer(const struct ties *t, const void *timer, uint64_t ticket)
 {
     struct hash_node *n = t != NULL ? hash_table_find(&t->table, hash_table_hash_address(timer)) : NULL;
@@ -143,7 +145,7 @@ static struct tie *ties_find_timer(const struct ties *t, const void *timer, uint
     return (struct tie *)n;
 }
 
-/* Returns the memory of a tie that has only its subject, or NULL. */
+/* Allocates a tie, of which only the subject is set. Returns NULL without memory. */
 static struct tie *ties_allocate(mesh_term subject)
 {
     struct tie *tie = malloc(sizeof *tie + subject.len);
@@ -154,7 +156,8 @@ static struct tie *ties_allocate(mesh_term subject)
     return tie;
 }
 
-/* Adds a result of ties_allocate, which has the record's subject. */
+/* Initializes a tie from a record, and adds it to the list. The tie is from ties_allocate, and already has the record's
+ * subject. */
 static void ties_insert(struct ties *t, struct tie *tie, const struct tie_record *record)
 {
     _Static_assert(offsetof(struct tie, subject) == sizeof(struct tie), "the assignment leaves the subject intact");
@@ -320,7 +323,7 @@ bool ties_have_changed(const struct actor *a)
     return ties_find_touched(ties_if_any(a)) != NULL;
 }
 
-/* A touched tie stays in the list of changes, whatever `apply` does to it. */
+/* The loop is safe, because a tie with is_touched stays in the list of changes, whatever `apply` does to it. */
 void ties_undo(struct coroutine *c)
 {
     struct ties *t = ties_if_any(c->self.actor);
@@ -337,7 +340,7 @@ void ties_undo(struct coroutine *c)
         if (rc != MESH_OK && tie->existed)
             ties_report_loss(t, 1, tie_type_name(tie->type), mesh_error_name(rc));
         tie->is_touched = false;
-        if (tie->has_ended == (tie->row == 0)) /* the store is right again */
+        if (tie->has_ended == (tie->row == 0)) /* the store matches the tie again */
             ties_settle(t, tie);
     }
     (void)user_end(c);
@@ -357,7 +360,7 @@ static struct tie_chain ties_begin_chain(const struct ties *t, mesh_term message
     return (struct tie_chain){t->generation, phash2_binary((mesh_bytes){message.data, message.len})};
 }
 
-/* Whether the running callback handles a single timer that was a tie. t may be NULL. */
+/* Whether the running callback handles a one-shot timer that was a tie. t may be NULL. */
 static bool ties_is_in_chain(const struct ties *t, const struct coroutine *c)
 {
     const struct message *m = c->current;
@@ -377,7 +380,8 @@ static bool ties_carries_call(const struct coroutine *c, mesh_term message)
            deferred_reply_is_any_in(c->self.runtime, c->self.actor, message);
 }
 
-/* A timer that is to answer a call ends with that call. In another program, its mesh_from would be a wild pointer. */
+/* A timer whose purpose is to answer a call is not a tie, and ends with that call. In another program, its mesh_from
+ * would be a wild pointer. */
 int ties_prepare_timer(const struct coroutine *c, mesh_term message, struct tie **tie)
 {
     const bool is_tie = ties_apply_to(c->self.actor) && !ties_carries_call(c, message);
@@ -401,7 +405,8 @@ void ties_note_timer(struct coroutine *c, struct tie *tie, mesh_timer timer, str
     tie->is_compared = continues && t->fired.is_compared;
     ties_set_timer(t, tie, timer);
     ties_mark(t, tie);
-    if (continues && t->has_generations && message_make_term(m)) /* otherwise a later timer of the chain is compared */
+    /* Without memory for the term, a later timer of the chain is compared. */
+    if (continues && t->has_generations && message_make_term(m))
         ties_join_chains(t, message_term(m), tie);
 }
 
@@ -434,7 +439,8 @@ void ties_note_cancelled(struct actor *a, mesh_timer timer)
         ties_end(ties_if_any(a), tie);
 }
 
-/* A tick is a copy of its timer, so it does not lead to its tie. Long intervals are rare enough for a search. */
+/* Notes the tick of a repeating timer. A tick is a copy of its timer, so the tie cannot be looked up by it. But ticks
+ * with long intervals are rare enough to search all ties. */
 static void ties_note_tick(struct coroutine *c, struct ties *t, const struct message *m)
 {
     if (t->has_new_interval && t->has_generations) {

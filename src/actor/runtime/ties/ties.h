@@ -5,11 +5,11 @@
  *
  * A start loads the saved ties, runs init or restore, and then renews those that the callback has not made or ended
  * itself. A timer that the callback sets replaces all earlier ones of its method, or a chain such as tick(n) would
- * double. It takes over the time of one with the same message and delay, or frequent starts would postpone it for ever.
- * A chain that a handler begins again is left to ties_chains.c.
+ * double. It takes over the due time of an earlier timer with the same message and delay, or frequent starts would
+ * postpone it for ever. A chain that a handler begins again is left to ties_chains.c.
  *
  * A timer whose handle is taken is *held*. It is not saved, since a timer that nobody can cancel could do harm. Only
- * the fact is, so that the process restarts and its `restore` sets the timer again.
+ * the fact that it exists is saved, so that the process restarts and its `restore` sets the timer again.
  *
  * A process with ties is awake (actor/state/awake.c). If they are all timers that can be saved, it may be passivated
  * until the first is due. Any other tie sets ACTOR_MEMBER.
@@ -25,7 +25,7 @@
 
 struct tie;
 
-/* Returns the list of a process, or NULL if its activation has never had a tie. */
+/* Returns the list of a process's ties, or NULL if its activation has never had a tie. */
 static inline struct ties *ties_if_any(const struct actor *a)
 {
     return a->relations != NULL && a->relations->timers != NULL ? a->relations->timers->ties : NULL;
@@ -34,10 +34,10 @@ static inline struct ties *ties_if_any(const struct actor *a)
 /* Whether a process can have ties: it is typed, and has no supervisor. */
 bool ties_apply_to(struct actor *a);
 
-/* Whether its kind of state saves them. Otherwise they only move. */
+/* Whether the process's kind of state can save its ties. Otherwise they only move with the process. */
 bool ties_can_be_saved(const struct runtime *rt, const struct actor *a);
 
-/* Whether it has any; whether one of them prevents its passivation. */
+/* These tell whether the process has any ties, and whether one of them prevents its passivation. */
 bool ties_exist(const struct actor *a);
 bool ties_prevent_passivation(const struct actor *a);
 
@@ -53,10 +53,11 @@ void ties_note(struct coroutine *c, enum tie_type type, mesh_term subject, bool 
 MUST_CHECK int ties_prepare_timer(const struct coroutine *c, mesh_term message, struct tie **tie);
 void ties_note_timer(struct coroutine *c, struct tie *tie, mesh_timer timer, struct timers_delay delay);
 
-/* Notes that the process has taken the handle of a timer. is_renewed: a start can set it again. */
+/* Notes that the process has taken the handle of a timer. is_renewed says that a start of the process can set that
+ * timer again. */
 void ties_note_handle(const struct coroutine *c, mesh_timer timer, bool is_renewed);
 
-/* Notes that a timer is cancelled. Also inside the runtime. */
+/* Notes that a timer is cancelled. This function may also be called inside the runtime. */
 void ties_note_cancelled(struct actor *a, mesh_timer timer);
 
 /* ---- ties.c: inside the runtime ---- */
@@ -64,43 +65,43 @@ void ties_note_cancelled(struct actor *a, mesh_timer timer);
 /* Notes that the handler of m, the message of a timer, begins. c->worker may change. */
 void ties_note_fired(struct coroutine *c, const struct message *m);
 
-/* Sends the message of a single timer that has fired once more, after delay_ms. Returns false without memory, and
- * counts that for the limit on timers. */
+/* Sends the message of a fired one-shot timer once more, after delay_ms. Without memory it returns false, and counts
+ * that as reaching the limit on timers. */
 bool ties_repeat_timer(struct coroutine *c, const struct message *fired, uint64_t delay_ms);
 
 /* Whether the running durable handler has made or ended a tie other than a timer. ties_undo takes that back. */
 bool ties_have_changed(const struct actor *a);
 void ties_undo(struct coroutine *c);
 
-/* Cancels the timers of an ending process, and empties its list. is_saved: those that have fired will fire again, so
- * their messages leave the mailbox without counting as discarded. */
+/* Cancels the timers of an ending process, and empties its list. If is_saved, the timers that have fired will fire
+ * again in the next activation, so their messages leave the mailbox without counting as discarded. */
 void ties_stop(struct coroutine *c, bool is_saved);
 
 /* ---- ties_renew.c: starts and merges ---- */
 
-/* Add saved ties, before init or restore runs: a series of records, or one stored row with a number above 0. A row that
- * `is_outdated` is only deleted. It counts as lost, like a record that cannot be read, unless value.data is NULL. Also
- * as user code. */
+/* These add saved ties, before init or restore runs. ties_load takes a series of records, and ties_load_row one stored
+ * row with a number above 0. If is_outdated, a row is only deleted. It then counts as lost, like a record that cannot
+ * be read, unless value.data is NULL. They may also be called as user code. */
 void ties_load(struct runtime *rt, struct actor *a, mesh_bytes series, bool is_outdated);
 void ties_load_row(struct runtime *rt, struct actor *a, uint64_t row, mesh_bytes value, bool is_outdated);
 
-/* Note and test that an earlier activation has left ties, which need not have been loaded. */
+/* These record and test that an earlier activation has left ties, even if those have not been loaded. */
 void ties_note_inherited(struct runtime *rt, struct actor *a);
 bool ties_are_inherited(const struct actor *a);
 
 /* Renews the loaded ties, after init or restore has succeeded. Runs as user code of that callback, and may suspend. */
 void ties_resume(struct coroutine *c);
 
-/* Add the ties of the other state of a merge: those of a winner before its restore runs, or those of a loser. Either
- * way the process gets the ties of both states, apart from the loser's timers that are due, or whose method has a timer
- * of the winner. Inside the runtime; ties_merge_loser may suspend. */
+/* These add the ties of the other state of a merge. Call the first if that state has won, before its restore runs, and
+ * the second if it has lost. Either way the process gets the ties of both states, apart from the loser's timers that
+ * are due, or whose method has a timer of the winner. Call them inside the runtime; ties_merge_loser may suspend. */
 void ties_merge_winner(struct coroutine *c, mesh_bytes series);
 void ties_merge_loser(struct coroutine *c, mesh_bytes series);
 
 /* Whether the process has made or loaded its first tie in this tick or a later one. */
 bool ties_have_begun_since(const struct actor *a, uint32_t tick);
 
-/* Returns when its first timer is due, as a time of clock_now_ns, or UINT64_MAX. */
+/* Returns when the process's first timer is due, as a time of clock_now_ns, or UINT64_MAX. */
 uint64_t ties_first_due_ns(const struct actor *a);
 
 /* ties_note_crash notes that the handler of m, which may be NULL, has crashed. If m is a timer, ties_has_crashed is
@@ -114,8 +115,9 @@ void ties_drop_crashed(struct actor *a);
 /* Appends the series of the process's ties to `out`. Errors: those of tie_series_append. */
 int ties_encode(struct actor *a, mesh_buf *out);
 
-/* Whether a row of a durable process is outdated; whether its step must save for that. It need not if a held timer has
- * ended, or if short timers have only set their successors, since a restart can go on from the saved ones. */
+/* ties_are_unsaved tells whether a tie's row of a durable process is outdated, and ties_need_save whether the step must
+ * be saved for that reason. It need not be if a held timer has ended, or if short timers have only set their
+ * successors, since a restart can continue from the saved ones. */
 bool ties_are_unsaved(const struct actor *a);
 bool ties_need_save(const struct actor *a);
 
@@ -123,8 +125,8 @@ bool ties_need_save(const struct actor *a);
  * timers. */
 enum ties_extent { TIES_TIMERS, TIES_CHANGES, TIES_LAST };
 
-/* Passes the unsaved changes of a durable process to `write`, whose value has data NULL for a deletion. Returns its
- * first error, or MESH_ENOMEM; the remaining changes then stay. */
+/* ties_save_rows passes the unsaved changes of a durable process to `write`; value.data is NULL for a deletion. It
+ * returns the first error of `write`, or MESH_ENOMEM, and the remaining changes then stay unsaved. */
 typedef int (*ties_write_fn)(void *context, uint64_t row, mesh_bytes value);
 int ties_save_rows(struct actor *a, enum ties_extent extent, ties_write_fn write, void *context);
 

@@ -4,20 +4,21 @@
  * client. It does not know that the chain of the previous state has been renewed. So each chain notes the *generation*
  * of the state that has begun it, and equal chains of two generations are joined. Those of one generation never are.
  *
- * A single timer proves to be a chain only when its handler sets a successor. That also shows which arguments identify
- * the chain: the constant ones. So tick(7) doubles tick(0), but retry(a, 2) does not double retry(b, 0). The chain
- * that goes on first ends the other, which thus adds no tick.
+ * A one-shot timer proves to be a chain only when its handler sets a successor. That also shows which arguments
+ * identify the chain: the constant ones. So tick(7) doubles tick(0), but retry(a, 2) does not double retry(b, 0). The
+ * chain that goes on first ends the other, which thus adds no tick.
  *
- * Generations with different numbers of equal chains are not joined, since the later one has not repeated the setup
- * of the earlier one. Nor are the chains of single timers in a process that cannot notice a start: it wants each one
- * that it begins. All functions run as user code of the process. */
+ * Generations with different numbers of equal chains are not joined, since the later one has not repeated the setup of
+ * the earlier one. Nor are the chains of one-shot timers in a process that cannot notice a restart, because such a
+ * process means to have each chain that it begins. All functions run as user code of the process. */
 #include "actor/runtime/ties/ties_list.h"
 
 #include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
 #include "base/util/clock.h"
 
-/* A comparison visits all ties. A process that has more than this makes one for each chain, and not for each tick. */
+/* Comparing chains visits all ties. So a process with more than this many ties compares each chain only once, and not
+ * at each tick. */
 enum { TIES_FEW = 256 };
 
 static bool ties_are_equal_terms(mesh_term a, mesh_term b)
@@ -67,7 +68,8 @@ static void ties_end_double(struct ties *t, struct tie *tie)
     ties_end(t, tie);
 }
 
-/* Returns whether another generation has as many equal chains as that of `next`. If so, sets *generation. */
+/* Returns whether another generation has as many chains equal to `next` as the generation of `next` itself has. If so,
+ * sets *generation to that other one. */
 static bool ties_find_doubles(const struct ties *t, mesh_term fired, const struct tie *next, uint32_t *generation)
 {
     uint32_t own = 0, doubles = 0;
@@ -84,8 +86,8 @@ static bool ties_find_doubles(const struct ties *t, mesh_term fired, const struc
     return doubles > 0 && doubles == own;
 }
 
-/* Ends the doubles of `next`. The chains that stay count as those of the later generation. A repeating timer keeps the
- * phase of the earlier one. */
+/* Ends the chains that duplicate `next`. The remaining chains are assigned to the later generation. A repeating timer
+ * keeps the phase of the earlier one. */
 static void ties_end_doubles(struct ties *t, mesh_term fired, struct tie *next)
 {
     next->is_compared = true;
@@ -106,8 +108,8 @@ static void ties_end_doubles(struct ties *t, mesh_term fired, struct tie *next)
     }
 }
 
-/* A chain may pass through several methods, whose timers cannot be compared. If one returns to its first message, and
- * a later generation has begun with that too, it ends there. */
+/* A chain may pass through several methods, whose timers cannot be compared. Such a chain is ended when it returns to
+ * its first message, if a later generation has begun a chain with that message too. */
 static void ties_end_doubled_cycle(struct ties *t, struct tie *next)
 {
     if (phash2_binary((mesh_bytes){next->subject, next->len}) != next->chain.root)
@@ -122,7 +124,7 @@ static void ties_end_doubled_cycle(struct ties *t, struct tie *next)
     }
 }
 
-/* Live clients show a start too, since they join again. */
+/* A process with live clients notices a restart too, because they join again. */
 void ties_join_chains(struct ties *t, mesh_term fired, struct tie *next)
 {
     if (!ties_module_notices_restore(t) && !actor_has_clients(t->actor))

@@ -16,8 +16,8 @@
 
 /* ---- Times ---- */
 
-/* The delay bounds the wait, since another clock may have saved the time. A repeating timer that has missed ticks sends
- * one at once, and keeps its phase. */
+/* A loaded timer waits no longer than its delay, since its saved time may be from another node's clock. A repeating
+ * timer that has missed ticks sends one at once, and keeps its phase. */
 uint64_t ties_due_ns(const struct ties *t, const struct tie *tie)
 {
     if (!tie->is_waiting)
@@ -57,7 +57,7 @@ bool ties_have_begun_since(const struct actor *a, uint32_t tick)
     return ties_if_any(a) != NULL && ties_if_any(a)->first_tick >= tick;
 }
 
-/* A row that is of no use becomes a timer that has ended, so that the next save deletes it. */
+/* An unusable row is loaded as a timer that has ended, so that the next save deletes it. */
 void ties_load_row(struct runtime *rt, struct actor *a, uint64_t row, mesh_bytes value, bool is_outdated)
 {
     struct ties *t = ties_of(rt, a);
@@ -142,14 +142,15 @@ static struct ties_entry *ties_select(const struct ties *t, enum ties_selection 
             continue;
         struct ties_entry *entry = &entries[(*count)++];
         *entry = entry_of(t, tie);
-        if (entry->keys[1] == 0) /* without rows, the list has their order */
+        if (entry->keys[1] == 0) /* timers without rows are ordered by their place in the list */
             entry->keys[1] = *count;
     }
     qsort(entries, found, sizeof *entries, ties_compare);
     return entries;
 }
 
-/* Gives a new timer the time of the same earlier one, and its row, which then need not be written. */
+/* Gives a new timer the due time of an equal earlier one. It also takes over that timer's row, which then need not be
+ * written. */
 static void ties_pass_on(struct ties *t, struct tie *earlier, struct tie *later)
 {
     const uint64_t due_ns = ties_due_ns(t, earlier);
@@ -162,7 +163,7 @@ static void ties_pass_on(struct ties *t, struct tie *earlier, struct tie *later)
     ties_settle(t, later);
 }
 
-/* Makes the selected timers replace all others of their methods, apart from new and held ones. */
+/* Makes the selected timers replace all other timers with the same methods, apart from new and held ones. */
 static void ties_replace(struct ties *t, enum ties_selection winners)
 {
     size_t count;
@@ -201,7 +202,8 @@ static void ties_renew_timers(struct coroutine *c, struct ties *t)
     free(timers);
 }
 
-/* A module with a restore of its own has renewed its ties there, as release 0.6 requires. So they are no loss. */
+/* Reports the outdated records. They are not a loss in a module with a restore of its own, which has renewed its ties
+ * there, as release 0.6 requires. */
 static void ties_report_outdated(const struct ties *t)
 {
     struct actor *a = t->actor;
@@ -239,7 +241,7 @@ bool ties_module_notices_restore(const struct ties *t)
     return actor_module(t->actor)->has_unsaved || !losses_has_plain_restore(t->actor);
 }
 
-/* A replaced state begins a generation only if the module can notice it. */
+/* Replacing a state begins a new generation only if the module can notice the replacement. */
 void ties_resume(struct coroutine *c)
 {
     struct ties *t = ties_if_any(c->self.actor);
@@ -254,7 +256,7 @@ void ties_resume(struct coroutine *c)
 
 /* ---- Merges ---- */
 
-/* Ends the single timers of the losing state that are due, since the winner may have handled them. As user code. */
+/* Ends the one-shot timers of the losing state that are due, since the winner may have handled them. As user code. */
 static void ties_end_due(struct ties *t, enum ties_selection losers)
 {
     LIST_FOR_EACH_SAFE (struct tie, tie, &t->all, listed) {

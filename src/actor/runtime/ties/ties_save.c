@@ -8,8 +8,8 @@
 #include "base/util/minmax.h"
 
 enum {
-    TIES_DEFERRED_MAX = 16,  /* the most changes that wait for another reason to save */
-    TIES_DEFERRED_MS = 1000, /* how long they wait if a successor has other arguments */
+    TIES_DEFERRED_MAX = 16,  /* the most changes that may stay unsaved until there is another reason to save */
+    TIES_DEFERRED_MS = 1000, /* how long changes may stay unsaved if a timer's successor has other arguments */
 };
 
 static struct tie_record ties_record_of(const struct ties *t, const struct tie *tie)
@@ -89,7 +89,8 @@ bool ties_need_save(const struct actor *a)
     return count > 0;
 }
 
-/* Writes the row of a tie that exists. It takes the number of `ended`, unless that is NULL, which spares a deletion. */
+/* Writes the row of a tie that exists. If the tie has no row yet, it reuses that of `ended` (may be NULL), which saves
+ * a deletion. */
 static int ties_write_row(struct ties *t, struct tie *tie, struct tie *ended, ties_write_fn write, void *context)
 {
     const uint64_t row = tie->row != 0 ? tie->row : ended != NULL ? ended->row : t->last_row + 1;

@@ -15,13 +15,13 @@
 
 _Static_assert(offsetof(mesh_process, has_only_read) == 0, "MESH_METHODS sets the first byte of a process");
 
-enum { CONST_METHODS_MAX = 64 }; /* as for MESH_METHODS */
+enum { CONST_METHODS_MAX = 64 }; /* the same limit as that of MESH_METHODS */
 
-/* The worst that a method has done. */
+/* The worst behaviour that a const method has shown so far. */
 enum const_conduct {
     CONST_UNSEEN,
     CONST_PROVEN,
-    CONST_OPAQUE,  /* a call has had no proof */
+    CONST_OPAQUE,  /* a call has had no proof that it only reads */
     CONST_WRITING, /* a call has failed its check */
 };
 
@@ -42,7 +42,8 @@ static ON_PATH _Atomic uint8_t *const_methods_conduct(const struct module *modul
     return &module->const_methods->conduct[(size_t)(method - module->declared.methods) % CONST_METHODS_MAX];
 }
 
-/* A method always runs in a handler, so this is mesh_read_only. Returns true. */
+/* Declares the running handler as read-only, like mesh_read_only, and returns true. It needs no checks, because a
+ * method always runs in a handler. */
 static ON_PATH bool const_methods_declare(mesh_process *self)
 {
     if (self->requests.access == ACCESS_UNDECLARED)
@@ -57,7 +58,8 @@ static ON_PATH bool const_methods_wants_check(const mesh_process *self, enum con
     return conduct != CONST_WRITING && (self->actor->class->is_checked || self->runtime->options.check_read_only);
 }
 
-/* Returns 0 if a digest would decide nothing: it omits unsaved lists, and a task may change the others at any time. */
+/* Returns a digest of the state's lists, or 0 if a digest would prove nothing. That is so if the state exposes unsaved
+ * lists, which a digest omits, or if a task may change the lists at any time. */
 static OFF_PATH uint64_t const_methods_hash(const mesh_process *self, const void *state)
 {
     const struct module *module = actor_module(self->actor);

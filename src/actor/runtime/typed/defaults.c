@@ -11,7 +11,8 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 
-enum { TYPED_DEFAULTS_SAMPLES = 16 }; /* a constructor that tosses a coin passes for constant once in 32,768 times */
+/* A constructor that draws one random bit is mistaken for a constant one once in 32,768 times. */
+enum { TYPED_DEFAULTS_SAMPLES = 16 };
 
 static int typed_defaults_write_struct(const struct module *module, mesh_buf *out)
 {

@@ -2,9 +2,9 @@
  * has them needs no row in the store, so reads of unknown ids leave nothing behind. That holds only without `init` and
  * `restore`, because the row decides which of them runs next time.
  *
- * They are taken once for each module. A C++ constructor may draw a random number or read the clock, and the next
- * activation would then differ from one that happens to equal the defaults. No compiler tells whether it does, so a
- * class has no defaults if its samples differ or contain a time. */
+ * The defaults are computed once for each module. A C++ constructor may draw a random number or read the clock, and the
+ * next activation would then differ from one that happens to equal the defaults. No compiler tells whether it does, so
+ * a class has no defaults if its samples differ or contain a time. */
 #ifndef ACTOR_RUNTIME_TYPED_DEFAULTS_H
 #define ACTOR_RUNTIME_TYPED_DEFAULTS_H
 

@@ -16,7 +16,7 @@ enum { LEFTOVERS_RELEASED_BYTES = 2 << 20, LEFTOVERS_THREAD_BYTES = 1 << 20 };
 
 /* The memory of a typed result, which also holds this struct. */
 struct leftovers_loan {
-    struct hash_node hashed; /* must be first; it has the hash of the reply's address */
+    struct hash_node hashed; /* the entry in leftovers.loans, keyed by the address of the reply; must be first */
     struct list link;
     struct arena *memory;
     size_t size;
@@ -27,7 +27,7 @@ struct leftovers {
     struct leftovers *next;
     struct arena *memory;
     struct list scope;
-    struct hash_table loans;    /* those of `lent` */
+    struct hash_table loans;    /* the loans in `lent`, by the addresses of their replies */
     struct list lent, released; /* the loans, oldest first, before and after the release of their replies */
     size_t lent_bytes, released_bytes;
     size_t results_bytes; /* 0 unless `link` is in leftovers_with_results */
@@ -122,7 +122,7 @@ struct list *leftovers_scope(struct leftovers *l)
     return &l->scope;
 }
 
-/* The first element stays first, since its owner adds to it. */
+/* The first element of *l stays first, since its owner adds to it. */
 void leftovers_join(struct leftovers **l, struct leftovers *other)
 {
     struct leftovers **at = *l != NULL ? &(*l)->next : l, **end = &other;

@@ -15,31 +15,31 @@ enum {
 };
 
 struct method_entry {
-    struct native_plan plan; /* a copy, without `older` */
+    struct native_plan plan; /* a copy of the method's plan, with `older` set to NULL */
     mesh_serve_fn_ serve;
     const mesh_typed_method_ *type;
     const mesh_method *method;
     const struct module *module;
-    const struct method_entry *next; /* in its bucket */
+    const struct method_entry *next; /* the next entry in the same bucket */
     void *defaults;                  /* the result before the method runs; NULL if that is all zero */
     bool result_has_pointers;
     bool is_const;
-    bool is_plain; /* as in struct module */
+    bool is_plain; /* a copy of the module's is_plain */
 
     /* A *short* reply is :ok, or the frame of a short result (native.h) that fits the node's max_message. */
-    uint8_t reply_bytes; /* 0: the method has no short reply */
-    uint32_t reply_head; /* its first four bytes */
+    uint8_t reply_bytes; /* the length of the short reply; 0 if the method has none */
+    uint32_t reply_head; /* the first four bytes of the short reply */
 
-    /* The method's pointers are not watched, it needs no scratch, and it has a short reply, whose result begins as
-     * zero. */
+    /* The method is *direct*: its pointers are not watched, it needs no scratch, and it has a short reply, whose result
+     * is initially zero. */
     bool is_direct;
-    bool needs_no_memory; /* it is direct and plain, its arguments are flat, and it has no result */
+    bool needs_no_memory; /* the method is direct and plain, its arguments are flat, and it has no result */
 };
 
 struct method_table {
     const struct method_entry *buckets[METHOD_TABLE_BUCKETS];
     size_t count;
-    bool has_later;                /* a method replies later */
+    bool has_later;                /* some method of the module replies later */
     struct method_entry entries[]; /* in the order of the module's methods */
 };
 
@@ -47,7 +47,7 @@ struct method_table {
  * is_plain and watches_pointers, and keeps its address. Aborts without memory. */
 struct method_table *method_table_create(const struct module *module, size_t max_message);
 
-/* NULL is ignored. */
+/* Frees a table. NULL is ignored. */
 void method_table_destroy(struct method_table *table);
 
 /* Returns the method of a frame of one of the table's types, and NULL for any other non-empty message. */

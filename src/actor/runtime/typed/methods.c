@@ -32,13 +32,15 @@
 #include "base/term/wire.h"
 
 enum {
-    METHODS_RESULT_BYTES = 96,                 /* a larger result is kept in the scratch */
-    METHODS_HEAD_ROOM = _Alignof(max_align_t), /* before a result, so that a flat one can be sent where it lies */
+    METHODS_RESULT_BYTES = 96, /* a larger result is kept in the scratch */
+    /* The room for a frame's head before a result, so that a flat result can be sent in place. */
+    METHODS_HEAD_ROOM = _Alignof(max_align_t),
     METHODS_UNSET = 0xa5, /* with guard_states, a result is first filled with this byte, to detect that it is not set */
     METHODS_NEAR = 2048   /* an int32 this close to the fill counts as unset (false positives: 1 in a million) */
 };
 
-/* The memory of a method's arguments and result. It lies above the stack pointer of methods_run, so it is not dead. */
+/* The memory of a method's arguments and result. It lies above the stack pointer of methods_run, so it is not in the
+ * dead part of the stack (pointers.h). */
 struct methods_space {
     union {
         mesh_frame_ head;
@@ -249,7 +251,7 @@ static ON_PATH int methods_serve(mesh_process *self, void *state, const struct m
     return __builtin_expect(rc == MESH_OK && c->scratch == NULL, 1) ? rc : methods_outcome(self, rc);
 }
 
-/* Runs a direct method whose state has pointers. */
+/* Runs a direct method (method_table.h) whose state has pointers. */
 static ON_PATH int methods_serve_and_keep(mesh_process *self, void *state, const struct method_entry *entry,
                                           const void *arguments, void *result)
 {
@@ -259,7 +261,8 @@ static ON_PATH int methods_serve_and_keep(mesh_process *self, void *state, const
     return typed_state_end_method(self, state, entry, dead, rc);
 }
 
-/* Unless `space` is NULL, sets *reply to the result before the state is copied. */
+/* Runs a method with the checks of its pointers and its result. Unless `space` is NULL, sets *reply to the result
+ * before the state is copied. */
 static ON_PATH int methods_serve_checked(const struct methods_call *call, const struct method_entry *entry,
                                          const void *arguments, void *result, mesh_buf *space, mesh_term *reply)
 {
@@ -292,7 +295,7 @@ static OFF_PATH int methods_run_later(const struct methods_call *call, const str
     return rc == MESH_EREFUSED ? methods_answer(call, rc, (mesh_term){0}) : rc;
 }
 
-/* The arguments follow the frame, unless they are flat. */
+/* Runs a method, and answers its message. `arguments` points to just after `frame`, unless the arguments are flat. */
 static ON_PATH int methods_run(const struct methods_call *call, const struct method_entry *entry, mesh_frame_ *frame,
                                const void *arguments)
 {
@@ -338,7 +341,8 @@ static int methods_read_payload(const struct methods_call *call, const mesh_meth
     struct method_message given = {.arguments = mesh_reader_of(call->client->who), .count = 1};
     mesh_term payload = call->client->payload;
     (void)fields_read_value(who, (char *)frame + who->offset, &given.arguments, &(struct fields_input){0},
-                            &(struct fields_fault){0}); /* mesh_cpp_read_client_call has validated it */
+                            /* This cannot fail, since mesh_cpp_read_client_call has validated the client. */
+                            &(struct fields_fault){0});
     if (first->kind == MESH_FIELD_END_)
         return MESH_OK;
     if (first->kind != MESH_FIELD_VIEW_ && (first->kind != MESH_FIELD_STRUCT_ || fields_is_list(first->details)))

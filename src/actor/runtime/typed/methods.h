@@ -14,8 +14,8 @@ int methods_handle_call(mesh_process *self, void *state, mesh_from from, mesh_te
 int methods_handle_cast(mesh_process *self, void *state, mesh_term message);
 int methods_handle_info(mesh_process *self, void *state, mesh_term info);
 
-/* The same for the process's current message, if it is a frame of this method. The message loop calls them directly,
- * unless the handlers have further wrappers (takes_frames_directly in struct module). */
+/* Like those handlers, for a current message that is a frame of the method `entry`. The message loop calls these
+ * functions directly, unless the handlers have further wrappers (takes_frames_directly in struct module). */
 int methods_take_call(mesh_process *self, void *state, mesh_from from, const struct method_entry *entry);
 int methods_take_one_way(mesh_process *self, void *state, const struct method_entry *entry, const uint8_t *frame);
 

@@ -57,7 +57,7 @@ static bool methods_is_of_client(const mesh_process *self, mesh_term message, me
 
 /* ---- The handlers ---- */
 
-/* Returns false without memory. */
+/* Converts *message to a term if it is a frame. Returns false without memory. */
 static bool methods_make_term(const mesh_process *self, mesh_term *message)
 {
     if (frame_is(*message))

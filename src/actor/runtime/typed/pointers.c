@@ -31,7 +31,8 @@ enum { POINTERS_VIEWS_MAX = 256 }; /* the most rows and results tracked per call
 struct pointers_view {
     struct pointers_view *next;
     mesh_bytes bytes;
-    uint64_t cursor; /* for a cursor's current row, the cursor + 1; 0 if the row or result is no longer valid */
+    /* For a cursor's current row, the cursor's number + 1; 0 if the row or result is no longer valid. */
+    uint64_t cursor;
 };
 
 static bool pointers_may_track(const struct coroutine *c)
@@ -108,7 +109,7 @@ bool pointers_is_temporary(const void *address)
            leftovers_contain(s->leftovers, address);
 }
 
-/* Each word of an unsaved member of an unknown type may be a pointer. One into the state's block is not reported,
+/* Each word of an unsaved member of an unknown type may be a pointer. A pointer into the state's block is not reported,
  * since the program may set it anew in each handler. */
 static void pointers_check_unsaved(const struct pointers_check *check, const mesh_field *row, const void *at)
 {

@@ -31,7 +31,7 @@ static int refusal_build_tagged(mesh_buf *buf, const char *tag, mesh_term detail
 
 static int refusal_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text)
 {
-    if (self == NULL || (self->requests.notes & NOTED_CRASH) != 0) /* the reason of mesh_crash stays */
+    if (self == NULL || (self->requests.notes & NOTED_CRASH) != 0) /* keep the reason that mesh_crash has given */
         return MESH_ECRASHED;
     LOCAL_BUF(reason);
     const mesh_bytes cut = {text, detail == NULL ? strnlen(text, REFUSAL_CRASH_TEXT_BYTES) : 0};
@@ -41,7 +41,7 @@ static int refusal_crash(mesh_process *self, const char *tag, const mesh_term *d
     return rc ? rc : process_fail_with(self, mesh_buf_term(&reason));
 }
 
-/* Maps the result of a reply: it is no error that the caller has timed out. */
+/* Maps the result of a reply. A caller that has timed out is not an error. */
 static int refusal_replied(int rc)
 {
     return rc == MESH_EREPLIED ? MESH_OK : rc;
@@ -62,8 +62,8 @@ static int refusal_send(mesh_process *self, const mesh_from *call, mesh_term rea
     return rc ? rc : refusal_replied(mesh_reply(*call, mesh_buf_term(&reply)));
 }
 
-/* Whether the refusal of the method that self runs must undo its step now. Without self, the refusal is that of a
- * mesh::deferred, whose method goes on, and may be undone when it returns. */
+/* Whether the refusal of the method that self runs must undo its step now. If self is NULL, the refusal comes from a
+ * mesh::deferred. The running method then continues, and its step may be undone when it returns. */
 static bool refusal_rolls_back(const mesh_process *self, const mesh_from *call)
 {
     if (self != NULL) {
@@ -90,7 +90,7 @@ int mesh_cpp_refuse_with_status(mesh_process *self, const mesh_from *call, int s
     rc = rc ? rc : annotation_set(&reply);
     rc = rc ? rc : mesh_term_check(reply.data, reply.len, &limits, NULL);
     if (rc != MESH_OK)
-        return refusal_send(self, call, reason); /* that function reports an invalid reason */
+        return refusal_send(self, call, reason); /* refusal_send reports an invalid reason */
     ticket_answer_with_status(*call, mesh_buf_term(&reply));
     return MESH_OK;
 }
@@ -132,9 +132,9 @@ int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message
     return rc ? rc : refusal_send(self, call, mesh_buf_term(&reason));
 }
 
-/* A callee's complaint about an argument quotes the value, which is for this process alone. A crash reason reaches the
- * log and other callers, so it keeps only the argument's place, which ends before the problem or a map's key. Of a
- * message for an unknown method, it keeps only the method's name. */
+/* A callee's refusal of an argument quotes the value, which only this process should see. A crash reason reaches the
+ * log and other callers, so it keeps only the argument's location, and drops the problem and any map key. If a message
+ * names an unknown method, the reason keeps only that name. */
 int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text)
 {
     mesh_bytes method, problem;

@@ -1,7 +1,7 @@
 /* Salvages a typed actor's last snapshot: see salvage.h. Runs on the process's coroutine.
  *
  * The writers of C and C++ omit the innermost field whose value has no term, such as an unlisted enum value. A value
- * whose term is not valid, such as one that is too deep, costs a whole field of the state. */
+ * whose term is not valid, such as one that is too deep, causes a whole field of the state to be dropped. */
 #include "actor/runtime/typed/salvage.h"
 
 #include <string.h>
@@ -20,7 +20,7 @@ bool salvage_is_running(void)
     return c != NULL && c->salvages;
 }
 
-/* Removes each field of a snapshot that would not be valid as the only one. */
+/* Removes each field of a snapshot that would be invalid even if it were the only field. */
 static void salvage_drop_invalid(mesh_process *self, mesh_buf *snapshot)
 {
     const mesh_limits limits = {MESH_SNAPSHOT_MAX_BYTES, MESH_TERM_MAX_DEPTH - 1, UINT32_MAX};
@@ -51,8 +51,8 @@ static void salvage_drop_invalid(mesh_process *self, mesh_buf *snapshot)
     snapshot->sound = 0;
 }
 
-/* Whether a class reads a snapshot. An omission may have made two elements of a set equal, and the process would then
- * never start again. */
+/* Whether a C++ class can read a snapshot. An omission may have made two elements of a set equal, and the process would
+ * then never start again. */
 static bool salvage_is_readable(struct coroutine *c, const mesh_module_details *details, mesh_term snapshot)
 {
     mesh_reason why = {""};

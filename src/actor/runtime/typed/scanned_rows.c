@@ -10,7 +10,8 @@
 enum {
     SCANNED_KEPT_BYTES = 8 << 20,
     SCANNED_RING_BYTES = 256 << 10, /* the least size of a ring */
-    SCANNED_RING_ROWS = 3           /* a ring has room for so many rows like the next, which thus spares the previous */
+    /* A ring holds this many rows of the size of a new row, so the new row never overwrites the previous one. */
+    SCANNED_RING_ROWS = 3
 };
 
 struct scanned_ring {

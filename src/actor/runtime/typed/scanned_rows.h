@@ -16,15 +16,15 @@ struct scanned_ring;
 
 /* A zeroed struct has no rows. Not thread-safe. */
 struct scanned_rows {
-    struct arena *memory;       /* has all copies; the owner frees it */
-    size_t kept_bytes;          /* of the rows that last */
-    struct scanned_ring *rings; /* NULL until a row does not last */
+    struct arena *memory;       /* holds all copies; the owner of this struct frees it */
+    size_t kept_bytes;          /* the size of the rows that last until the handler returns */
+    struct scanned_ring *rings; /* NULL until the first row that goes into a ring */
 };
 
 /* Returns a copy of a cursor's next row. An empty row says that the cursor has ended. Aborts without memory. */
 mesh_bytes scanned_rows_add(struct scanned_rows *rows, uint64_t cursor, mesh_bytes row);
 
-/* Whether an address lies in a row that may have been overwritten. The current row of a cursor never has. */
+/* Whether an address lies in a row that may have been overwritten. That is never so for the current row of a cursor. */
 bool scanned_rows_is_stale(const struct scanned_rows *rows, const void *address);
 
 #endif

@@ -14,7 +14,8 @@
 #include "base/term/fields/kept.h"
 #include "base/term/fields/memory.h"
 
-enum { SCRATCH_LARGE_BYTES = 64 << 20 }; /* more is reported, in a task or in the structs that tasks have filled */
+/* A task that holds more memory is reported, and so is more memory in the structs that tasks have filled. */
+enum { SCRATCH_LARGE_BYTES = 64 << 20 };
 
 struct scratch *scratch_of(struct coroutine *c)
 {
@@ -99,7 +100,8 @@ static bool scratch_is_on_stack(const struct coroutine *c, const void *address)
 struct pieces_place scratch_place_of(const void *owner)
 {
     struct coroutine *c = (struct coroutine *)state_pins_caller();
-    if (c == NULL || c->self.actor != NULL || c->must_not_suspend) /* the last runs the callback of a call */
+    /* With must_not_suspend, c runs the callback of an asynchronous call. */
+    if (c == NULL || c->self.actor != NULL || c->must_not_suspend)
         return (struct pieces_place){.owner = owner};
     scratch_note_growth(c);
     struct pieces_place place = {leftovers_scope(scratch_own_leftovers(c)), owner, owner,

@@ -25,14 +25,17 @@ struct scratch {
     int status;               /* the HTTP status of `refusal` */
     int failure;              /* the error of the first post, reminder, table write, send or commit that has failed */
 
-    struct leftovers *leftovers; /* of the awaited tasks, or NULL. In a task, the first has its own pieces */
-    size_t uses, uses_at_check;  /* in a task: how often it has grown, and when its size is checked next */
+    /* The leftovers of the awaited tasks, or NULL. In a task, the first element holds the task's own pieces. */
+    struct leftovers *leftovers;
+    /* In a task: how often the scratch has grown, and the count at which its size is checked next. */
+    size_t uses, uses_at_check;
 
     struct scanned_rows rows;
 
     /* Set only with guard_states, or for a state with unsaved strings or lists (typed_state_begin). */
-    const struct kept_block *block; /* the state's when the callback began; also detects an overrun of the state */
-    mesh_bytes argument;            /* the term that the callback has got */
+    /* The state's block when the callback began; also used to detect an overrun of the state. */
+    const struct kept_block *block;
+    mesh_bytes argument; /* the term that was passed to the callback */
     bool tracks_views;
     uint32_t view_count;
     struct pointers_view *views;
@@ -44,7 +47,7 @@ struct scratch *scratch_of(struct coroutine *c);
  * a process, or in a state that is not copied. If owner is NULL, returns the calling code's arena. Any thread. */
 struct arena **scratch_memory_for(const void *owner);
 
-/* Returns who else frees the values that `owner` owns. Any thread. */
+/* Returns who, besides the struct `owner`, frees the values that it owns (pieces.h). Any thread. */
 struct pieces_place scratch_place_of(const void *owner);
 
 /* Gives the running task the strings and lists of a typed result, which it may free by releasing their reply. */
@@ -56,7 +59,7 @@ struct leftovers *scratch_hand_over(struct coroutine *c);
 /* Gives the leftovers of an awaited task to the calling handler, task or plain thread. */
 void scratch_inherit(struct leftovers *leftovers);
 
-/* Bounds or reports the memory that tasks have left. A plain thread calls it only to spawn a task. */
+/* Limits or reports the memory that tasks have left behind. A plain thread calls it only when it spawns a task. */
 void scratch_check_leftovers(struct runtime *rt);
 
 /* Implements mesh_release_all, in user code on any thread. */
@@ -68,7 +71,8 @@ mesh_term scratch_copy(struct coroutine *c, mesh_term term);
 /* Returns rc, the result of a post, reminder, table write or broadcast, and records the first error. Any thread. */
 int scratch_note_effect(int rc);
 
-/* The same for a send or a timer, but only if its arguments are at fault. A receiver that is busy or gone is not. */
+/* Like scratch_note_effect, for a send or a timer. It records the error only if the arguments are at fault, and not if
+ * the receiver is busy or gone. */
 int scratch_note_send(int rc);
 
 /* Frees the scratch of c, if it has one. */

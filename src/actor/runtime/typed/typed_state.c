@@ -73,8 +73,9 @@ static ON_PATH void typed_state_end_reading(mesh_process *self, const struct mod
         typed_state_check_overrun(self, state);
 }
 
-/* A copy that fails has cleared the state, which only a crash can repair. A dangling pointer has cost only its member,
- * and the callback's own reason (MESH_ECRASHED) takes precedence over that. */
+/* Handles a problem with the copy of the state. A failed copy has cleared the state, which only a crash can repair. A
+ * dangling pointer has lost only its own member, so the callback's own reason (MESH_ECRASHED) takes precedence over
+ * it. */
 static OFF_PATH int typed_state_fail_copy(mesh_process *self, int error, const char *dangling, int rc)
 {
     if (error != MESH_OK)
@@ -163,7 +164,7 @@ static int typed_state_conflict(mesh_process *self, void *state, mesh_term snaps
     return typed_state_run(self, state, snapshot, typed_state_module(self)->conflict);
 }
 
-/* Runs init or restore, which fails even if it has ignored a refusal of mesh_stop. */
+/* Runs init or restore. The start fails if mesh_stop was refused, even if the callback has ignored that refusal. */
 static int typed_state_start(mesh_process *self, void *state, mesh_term term,
                              int (*callback)(mesh_process *, void *, mesh_term))
 {

@@ -27,17 +27,17 @@ void typed_state_wrap(mesh_module *ops);
 /* Returns the block that holds a state's copied values, or NULL. */
 const struct kept_block *typed_state_block(const struct module *module, void *state);
 
-/* Call these around a typed method, of the process's module. A module with is_plain may skip both. `argument` may be
+/* Call these around a typed method of the process's module. A module with is_plain may skip both. `argument` may be
  * NULL unless it has watches_pointers.
  *
- * The second copies what the state points to (kept.h), unless const_methods.h spares it that, and may replace the
- * block: encode or copy the result before it, and reply after it. It returns the method's result rc, or an error that
- * fails its message. dead: from pointers_dead_stack. */
+ * The second copies what the state points to (kept.h), unless const_methods.h shows that to be unnecessary, and may
+ * replace the state's block. So encode or copy the result before calling it, and reply afterwards. It returns the
+ * method's result rc, or an error that fails its message. dead: from pointers_dead_stack. */
 void typed_state_begin_method(mesh_process *self, void *state, const struct method_entry *entry,
                               const mesh_term *argument);
 int typed_state_end_method(mesh_process *self, void *state, const struct method_entry *entry, mesh_bytes dead, int rc);
 
-/* Run the module's own handlers in the same way. */
+/* These run the module's own handlers, with the same preparation and copy of the state. */
 int typed_state_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message);
 int typed_state_handle_cast(mesh_process *self, void *state, mesh_term message);
 int typed_state_handle_info(mesh_process *self, void *state, mesh_term message);
