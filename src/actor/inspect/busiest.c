@@ -21,12 +21,12 @@
 enum {
     BUSIEST_MAILBOXES_MAX = MESH_BUSIEST_MAX,
     BUSIEST_SCAN_MAX = 16384, /* entries examined per run queue */
-    BUSIEST_SCAN_BATCH = 64   /* entries examined per acquisition of its lock */
+    BUSIEST_SCAN_BATCH = 64   /* entries examined each time the queue is locked */
 };
 
-/* The findings about one process from one source; 0: none. */
+/* The findings about one process from one source. A measurement that the source lacks is 0. */
 struct busiest_candidate {
-    uint64_t number; /* 0: all tasks together */
+    uint64_t number; /* the process's number; 0 stands for all tasks together */
     uint64_t used_ns;
     uint64_t late_since_ns;
 };
@@ -126,7 +126,7 @@ static void busiest_add_overrunning(struct runtime *rt, struct busiest_candidate
     spin_unlock(&rt->thread_slots_lock);
     for (; thread != NULL; thread = thread->next) {
         if (!atomic_load_explicit(&thread->occupied, memory_order_acquire) ||
-            /* pairs with the watchdog's store */
+            /* Acquire: pairs with the watchdog's store. */
             atomic_load_explicit(&thread->taken, memory_order_acquire) != SLOT_TAKEN)
             continue;
         busiest_add(t, (struct busiest_candidate){

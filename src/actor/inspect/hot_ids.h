@@ -15,7 +15,7 @@ enum { HOT_IDS_MAX = 16 };
 struct hot_id {
     struct handler_sample newest;
     uint64_t messages;
-    uint64_t mean_ns, max_ns; /* of its handlers, waits included */
+    uint64_t mean_ns, max_ns; /* the mean and the longest duration of the id's handlers, including their waits */
 };
 
 struct hot_id_list {
@@ -24,10 +24,12 @@ struct hot_id_list {
 };
 
 struct hot_ids {
-    uint64_t messages; /* of all ids */
-    /* Without ids that have under a thousandth of the messages, or too few samples to tell. */
+    uint64_t messages; /* the messages of all ids together */
+    /* The ids with the most messages. It omits those that have under a thousandth of the messages, or too few samples
+     * to tell. */
     struct hot_id_list most_called;
-    /* By mean. Without ids that have one sample under 100 ms, which a pause of the thread can explain. */
+    /* The ids with the highest mean duration. It omits those with only one sample that is under 100 ms, which a pause
+     * of the thread can explain. */
     struct hot_id_list slowest;
 };
 

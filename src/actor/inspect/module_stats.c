@@ -30,7 +30,8 @@ static void module_stats_add_index(struct runtime *rt, mesh_module_stats_list *l
     list->count += !module_stats_is_empty(entry);
 }
 
-/* The node may have gained the class since it called it elsewhere, and then has an entry already. */
+/* Adds the errors of the calls to an absent class. The node may have gained the class since it called it elsewhere, and
+ * the list then has an entry for it already. */
 static void module_stats_add_absent(void *context, const char *capability, const char *module, const uint64_t *errors)
 {
     mesh_module_stats_list *list = context;
@@ -50,7 +51,7 @@ int module_stats_list(struct runtime *rt, mesh_module_stats_list **list)
     if (all == NULL)
         return MESH_ENOMEM;
     *all = (mesh_module_stats_list){.entry = (mesh_module_stats *)(all + 1)};
-    pthread_mutex_lock(&rt->lock); /* so that no counts move to CLASS_UNLISTED meanwhile */
+    pthread_mutex_lock(&rt->lock); /* the lock keeps counts from moving to CLASS_UNLISTED meanwhile */
     for (uint32_t i = 0; i < classes; i++) {
         const struct class *class = runtime_class_at(rt, i);
         if (class != NULL && !clients_is_endpoint(class))

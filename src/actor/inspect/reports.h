@@ -16,7 +16,7 @@ enum { WAITING_TIMEOUT_MS = 5000 };
  * task_blocking. Errors: MESH_ENOMEM, MESH_ETIMEOUT. */
 int waiting_list(struct runtime *rt, mesh_waits **waits);
 
-/* Returns the capability that belongs to the `module` or `on_module` of a listed wait; NULL for NULL. */
+/* Returns the capability that belongs to the `module` or `on_module` of a listed wait; NULL if `module` is NULL. */
 const char *waiting_capability_of(const char *module);
 
 /* Calls `visit` for each suspended process with a non-empty mailbox. Blocks and fails like waiting_list. */

@@ -24,19 +24,20 @@ enum { ON_ID_MAX = 64 };
 
 /* One worker's response. For each record, `bytes` has the process's id and then the id of its callee. */
 struct waiting_part {
-    struct deferred deferred; /* first */
+    struct deferred deferred; /* must be first */
     struct waiting_query *query;
     struct waiting_record *records;
     size_t count;
     char *bytes;
     size_t len_bytes;
-    bool failed; /* no memory */
+    bool failed; /* memory has run out */
 };
 
 struct waiting_record {
     uint64_t number;
-    const struct class *class;    /* NULL: a task */
-    const struct class *on_class; /* holds a reference; NULL: not a call */
+    const struct class *class; /* the process's class, or NULL for a task */
+    /* The callee's class, to which this holds a reference; NULL if the wait is not a call. */
+    const struct class *on_class;
     uint64_t since_ns;
     uint32_t queued; /* messages in the process's mailbox */
     uint16_t id_len, on_id_len;

@@ -23,11 +23,11 @@
 enum { CANARY_POLL_NS = 1000000, CANARY_REAP_NS = 1000000000 };
 enum { CANARY_STATUS_UNKNOWN = -1 };
 
-/* ThreadSanitizer must be told of a fork that it does not intercept. Both are NULL without a sanitizer. */
+/* ThreadSanitizer must be told of a fork that it does not intercept. Both functions are NULL without a sanitizer. */
 __attribute__((weak)) void __sanitizer_syscall_pre_impl_fork(void);
 __attribute__((weak)) void __sanitizer_syscall_post_impl_fork(long result);
 
-/* The parent reads it after the child has ended. */
+/* The memory that the child shares with the parent, which reads it after the child has ended. */
 struct canary_shared {
     struct canary_result result;
     bool returned;
@@ -41,7 +41,8 @@ struct canary {
     struct canary_shared *shared;
 };
 
-/* Registered last, so exit calls it before the program's handlers and before it flushes the parent's buffers. */
+/* The child's exit handler. It is registered last, so exit calls it before the program's handlers, and before it
+ * flushes the parent's buffers. */
 static void canary_on_exit(int code, void *context)
 {
     (void)context;
@@ -87,7 +88,7 @@ static bool canary_is_deadlocked(pid_t child)
 {
     enum { CONTENDED = 2, LINKS_WITH_ONE_THREAD = 3 };
     char path[64], text[256] = "", *at = text;
-    unsigned long call[5]; /* its number, then the address, operation, value and timeout of a futex */
+    unsigned long call[5]; /* the system call's number, then the address, operation, value and timeout of a futex */
     struct stat threads;
     snprintf(path, sizeof path, "/proc/%d/syscall", (int)child);
     if (os_file_read(path, text, sizeof text - 1) < 0)
@@ -107,7 +108,8 @@ static void canary_kill(pid_t child)
         os_sleep_ns(CANARY_POLL_NS);
 }
 
-/* The status is unknown if the program ignores SIGCHLD or reaps all children. */
+/* Explains why a child has ended without a result. Its status is unknown if the program ignores SIGCHLD or reaps all
+ * children. */
 static int canary_explain(int status, struct plugin_fault *fault)
 {
     if (status == CANARY_STATUS_UNKNOWN)
@@ -134,7 +136,7 @@ static pid_t canary_fork(void)
     return child;
 }
 
-/* Runs one child, and sets *rc. False: it had to be killed. */
+/* Runs one child, and sets *rc. Returns false if the child had to be killed. */
 static bool canary_attempt(const struct canary *canary, uint64_t until_ns, int *rc)
 {
     struct canary_shared *shared = canary->shared;
@@ -177,7 +179,7 @@ static bool canary_round(const struct canary *canary, uint64_t limit_ns, int *rc
 int canary_run(canary_fn fn, void *context, uint32_t timeout_ms, const _Atomic bool *stopping,
                struct canary_result *result)
 {
-    static const uint64_t tenths[] = {1, 2, 10}; /* of the timeout, for each round */
+    static const uint64_t tenths[] = {1, 2, 10}; /* each round's time limit, in tenths of the timeout */
     struct canary_shared *shared =
         mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     *result = (struct canary_result){.at = 0};

@@ -43,7 +43,8 @@ static uint64_t elf_pad_note(uint32_t bytes)
     return ((uint64_t)bytes + 3) & ~UINT64_C(3);
 }
 
-/* Each object file with modules has a note of its own. The walk ends at a note that exceeds the segment. */
+/* Reads the plugin's version from a segment of notes. Each object file with modules has a note of its own. The walk
+ * ends at a note that exceeds the segment. */
 static void elf_read_notes(mesh_bytes notes, struct elf_object *object)
 {
     static const char owner[] = MESH_PLUGIN_NOTE_OWNER_;
@@ -59,7 +60,7 @@ static void elf_read_notes(mesh_bytes notes, struct elf_object *object)
     }
 }
 
-/* False: a loadable segment does not lie within the file. */
+/* Reads the program headers. Returns false if a loadable segment does not lie within the file. */
 static bool elf_read_segments(mesh_bytes file, mesh_bytes table, struct elf_object *object)
 {
     Elf64_Phdr segment;
@@ -77,7 +78,8 @@ static bool elf_read_segments(mesh_bytes file, mesh_bytes table, struct elf_obje
     return true;
 }
 
-/* Sets *strings to the contents of a string table. False: the section is none, or its last string has no end. */
+/* Sets *strings to the contents of a string table. Returns false if the section is not a string table, or its last
+ * string is not terminated. */
 static bool elf_find_strings(mesh_bytes file, mesh_bytes sections, size_t index, mesh_bytes *strings)
 {
     Elf64_Shdr section;
@@ -116,9 +118,9 @@ static bool elf_is_safe_to_share(const char *name)
 {
     if (strncmp(name, "_Z", 2) != 0 || strstr(name, "9_S_vtableE") != NULL)
         return false;
-    name += strncmp(name, "_ZGV", 4) == 0 ? 4 : 2; /* the guard of a static variable */
+    name += strncmp(name, "_ZGV", 4) == 0 ? 4 : 2; /* _ZGV marks the guard of a static variable */
     for (int i = 0; i < 3 && *name != '\0' && strchr("ZNK", *name) != NULL; i++)
-        name++; /* local, nested, in a const method */
+        name++; /* skip the marks for a local name, a nested name and a const method */
     return strncmp(name, "St", 2) == 0 || strncmp(name, "9__gnu_cxx", 10) == 0 || strncmp(name, "4mesh", 5) == 0 ||
            strstr(name, "E10mesh_site_") != NULL;
 }
@@ -180,7 +182,8 @@ static const char *elf_symbol_name(const struct elf_object *object, const Elf64_
     return symbol->st_name < object->symbol_names.len ? (const char *)object->symbol_names.data + symbol->st_name : "";
 }
 
-/* Two weak definitions are copies of one inline function or template, so neither is a default for the other. */
+/* Whether `library` needs the symbol `name`, or has a weak default that a strong definition would override. Two weak
+ * definitions are copies of one inline function or template, so neither is a default for the other. */
 static bool elf_binds_to(const struct elf_object *library, const char *name, bool is_strong)
 {
     Elf64_Sym symbol;

@@ -14,12 +14,14 @@
 
 enum { ELF_SEGMENTS_MAX = 256, ELF_NEEDED_MAX = 128 };
 
-/* The texts point into the file. A file without section headers has only the first three fields. */
+/* The facts that elf_read finds about a shared object. The texts point into the file. A file without section headers
+ * has only the first three fields. */
 struct elf_object {
     size_t loaded_bytes; /* the length of the part of the file that contains all loadable segments */
-    uint32_t version;   /* the MESH_PLUGIN_VERSION of its notes, or 0; if they differ, one that is not this library's */
+    /* The MESH_PLUGIN_VERSION in the file's notes, or 0; if the notes differ, one that is not this library's. */
+    uint32_t version;
     bool uses_origin;   /* $ORIGIN is in a search path, or in a text that the file may pass to dlopen */
-    bool is_library;    /* its symbols declare no modules */
+    bool is_library;    /* the file's symbols declare no modules */
     bool unfinished;    /* the section headers, which a linker writes last, are present but invalid */
     const char *soname; /* DT_SONAME, or NULL */
     size_t needed_count;
@@ -31,7 +33,7 @@ struct elf_object {
 /* Returns MESH_PLUGIN_FINE and sets *object, or returns MESH_PLUGIN_NOT_ELF, _NOT_SHARED or _TRUNCATED. */
 mesh_plugin_problem elf_read(mesh_bytes file, struct elf_object *object);
 
-/* Returns the next symbol of a MESH_ACTOR in C from *index on, which begins at 0, or NULL. */
+/* Returns the next symbol of a MESH_ACTOR in C, or NULL. The search begins at *index, which must be 0 at first. */
 const char *elf_next_actor(const struct elf_object *object, size_t *index);
 
 /* Returns the name of a definition in `module` that `library` needs or has a weak default for, or NULL. */

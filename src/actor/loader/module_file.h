@@ -19,7 +19,7 @@ struct plugin_fault {
 int plugin_reject(struct plugin_fault *fault, mesh_plugin_problem problem, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Rejects a MESH_PLUGIN_VERSION that is not this library's, and says what to do. MESH_EPLUGIN. */
+/* Rejects a MESH_PLUGIN_VERSION that is not this library's, with MESH_EPLUGIN and a text that says what to do. */
 int plugin_check_version(uint32_t version, struct plugin_fault *fault);
 
 /* Identifies a file and its contents. */
@@ -36,7 +36,7 @@ struct module_file {
     struct elf_object elf;
 };
 
-/* Reads and checks a shared object. Blocks. MESH_EPLUGIN. Call module_file_fini even on failure. */
+/* Reads and checks a shared object. It blocks, and fails with MESH_EPLUGIN. Call module_file_fini even on failure. */
 int module_file_read(struct module_file *file, const char *path, struct plugin_fault *fault);
 void module_file_fini(struct module_file *file);
 

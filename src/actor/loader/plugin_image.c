@@ -24,11 +24,13 @@
 #include "base/util/reason.h"
 
 static pthread_mutex_t plugin_image_mutex =
-    PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;    /* a constructor may load a plugin */
-static struct plugin_image *plugin_image_list; /* newest first */
-/* The images with a copy, which are never freed. plugin_image_keep_copy releases each to plugin_image_borrow_copy. */
+    PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;    /* recursive, because a constructor may load a plugin */
+static struct plugin_image *plugin_image_list; /* all images, newest first */
+/* The images that have a copy, which are never freed. The release store in plugin_image_keep_copy pairs with the
+ * acquire in plugin_image_borrow_copy. */
 static const struct plugin_image *_Atomic plugin_image_copies;
-/* Sequentially consistent with `fd`: either plugin_image_retire sees a borrower, or the borrower gets no descriptor. */
+/* Counts the callers that have borrowed a copy. It is sequentially consistent, like `fd`: either plugin_image_retire
+ * sees a borrower, or the borrower gets no descriptor. */
 static atomic_uint plugin_image_borrowers;
 
 void plugin_image_lock(void)
@@ -103,13 +105,14 @@ enum { PLUGIN_COPY_NOEXEC_SEAL = 8 };
 
 struct plugin_copy {
     int fd;
-    bool is_temporary;   /* path is an entry of a directory */
-    char path[PATH_MAX]; /* for dlopen, which identifies objects by name, so no two copies have the same */
+    bool is_temporary;   /* `path` is a temporary file, which must be unlinked */
+    char path[PATH_MAX]; /* the name for dlopen. That identifies objects by name, so no two copies have the same path */
 };
 
 static uint32_t plugin_copy_serial;
 
-/* Mappings of the copy stay valid. To keep the descriptor, set fd to -1 first. */
+/* Closes a copy, and unlinks its temporary file. Mappings of the copy stay valid. To keep the descriptor, set fd to -1
+ * first. */
 static void plugin_copy_close(struct plugin_copy *copy)
 {
     if (copy->is_temporary)
@@ -189,7 +192,7 @@ static int plugin_copy_to_directory(struct plugin_copy *copy, mesh_bytes content
     return plugin_copy_finish(copy, contents);
 }
 
-/* Valgrind reads no symbols from an anonymous file. */
+/* Whether the program runs under Valgrind, which reads no symbols from an anonymous file. */
 static bool plugin_copy_is_under_valgrind(void)
 {
     const char *preloaded = getenv("LD_PRELOAD");
@@ -221,7 +224,8 @@ static void plugin_image_explain_dlopen(const char *path, struct plugin_fault *f
     const char *why = dlerror();
     const size_t len = strlen(path);
     const bool named = strncmp(why, path, len) == 0 && strncmp(why + len, ": ", 2) == 0;
-    const bool lacks_function = strstr(why, "undefined symbol: mesh_") != NULL; /* decides only the hint */
+    /* This decides only whether a hint is added. */
+    const bool lacks_function = strstr(why, "undefined symbol: mesh_") != NULL;
     plugin_reject(fault, MESH_PLUGIN_NOT_LOADABLE, "%s%s", named ? why + len + 2 : why,
                   lacks_function ? "; it may need a later release than Mesh " MESH_VERSION_STRING : "");
 }
@@ -381,7 +385,8 @@ void plugin_image_accept(struct plugin_image *image)
 
 /* ---- Discarding and retiring ---- */
 
-/* The dynamic linker would otherwise return this object for a corrected file of the same name. */
+/* Unloads an image, because the dynamic linker would otherwise return this object for a corrected file of the same
+ * name. */
 static void plugin_image_unload(struct plugin_image *image)
 {
     struct plugin_image **at = &plugin_image_list;

@@ -13,30 +13,32 @@
 #include "actor/loader/module_file.h"
 #include "base/util/build_id.h"
 
-/* Apart from `fd` and the constant `earlier_copy`, `name`, `build` and `shared_symbol`, the lock guards the fields. */
+/* A loaded plugin. plugin_image_lock guards the fields, apart from `fd` and the constant `earlier_copy`, `name`,
+ * `build` and `shared_symbol`. */
 struct plugin_image {
     struct plugin_image *next;
     const struct plugin_image *earlier_copy;
     void *handle; /* from dlopen */
-    char *path;   /* absolute */
-    char *name;   /* as the program gave it */
+    char *path;   /* the absolute path of the file */
+    char *name;   /* the file's name as the program gave it */
     char *copy;   /* the name under which the copy was loaded; NULL if the file is loaded in place */
-    char *alias;  /* its soname, or the name by which another plugin needs it, or NULL */
-    char *pinned; /* why it cannot be reloaded, or NULL */
+    char *alias;  /* the image's soname, or the name by which another plugin needs it, or NULL */
+    char *pinned; /* why the image cannot be reloaded, or NULL */
     struct module_file_id id;
     struct build build;
     char *shared_symbol;        /* the first STB_GNU_UNIQUE symbol, or "" */
-    const mesh_module **actors; /* those of MESH_ACTOR in C */
+    const mesh_module **actors; /* the modules that MESH_ACTOR declares in C */
     size_t actor_count;
-    bool accepted;       /* a node has registered its modules */
-    _Atomic int fd;      /* of the copy until it is retired, else -1 */
-    struct stat status;  /* of fd */
-    size_t loaded_bytes; /* the rest of the copy is only for debuggers and stack traces */
+    bool accepted;      /* a node has registered the image's modules */
+    _Atomic int fd;     /* the descriptor of the copy until the image is retired; otherwise -1 */
+    struct stat status; /* the result of fstat on `fd` */
+    /* The length of the loaded part; the rest of the copy is only for debuggers and stack traces. */
+    size_t loaded_bytes;
 };
 
 enum plugin_image_purpose {
     PLUGIN_IMAGE_LOAD,   /* nodes share an image, and a file is loaded in place if it must be */
-    PLUGIN_IMAGE_RELOAD, /* static variables start afresh, and only a copy will do */
+    PLUGIN_IMAGE_RELOAD, /* static variables start afresh, so the file must be loaded from a copy */
 };
 
 /* Returns the descriptor of the copy for which dladdr gave this very pointer as dli_fname, or -1. It stays open until
@@ -48,15 +50,16 @@ void plugin_image_return_copy(void);
 void plugin_image_lock(void);
 void plugin_image_unlock(void);
 
-/* Finds or loads the image of a file. The caller then accepts or discards it. MESH_EPLUGIN. A file for another
- * MESH_PLUGIN_VERSION never reaches dlopen, which would run its constructors and load the libmesh that it needs. */
+/* Finds or loads the image of a file. The caller then accepts or discards it. Fails with MESH_EPLUGIN. A file for
+ * another MESH_PLUGIN_VERSION never reaches dlopen, which would run its constructors and load the libmesh that it
+ * needs. */
 int plugin_image_open(const char *path, const char *name, const struct module_file *file,
                       enum plugin_image_purpose purpose, struct plugin_image **image, struct plugin_fault *fault);
 
 /* Notes that a node has registered the modules of an image. */
 void plugin_image_accept(struct plugin_image *image);
 
-/* Discarding an image that a node has accepted does nothing. */
+/* Unloads an image, unless a node has accepted it. */
 void plugin_image_discard(struct plugin_image *image);
 
 /* Frees the descriptor and the debug information of a replaced image, unless a report is reading symbols. */

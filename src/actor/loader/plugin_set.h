@@ -11,7 +11,7 @@
 struct plugin_entry {
     struct plugin_entry *_Atomic next;
     struct plugin_image *_Atomic image;
-    char *path, *name; /* absolute; as the program gave it */
+    char *path, *name; /* the absolute path, and the name as the program gave it */
     _Atomic uint64_t failed_reloads;
 };
 

@@ -19,7 +19,8 @@ static void symbols_set_function(struct symbols_place *place, const char *name, 
     place->offset = offset;
 }
 
-/* Searches a file, unless it begins unlike the loaded object: a later build would give wrong names. */
+/* Searches a file for the function, unless the file's first bytes differ from the loaded object's: a later build would
+ * give wrong names. */
 static void symbols_search(int fd, const void *loaded, struct symbols_place *place)
 {
     struct stat status;

@@ -17,10 +17,10 @@ struct symbols_place {
     const char *file;   /* the name of the loaded object, or NULL if none has the address */
     uintptr_t in_file;  /* the address as addr2line expects it */
     char function[400]; /* empty if unknown; a longer name loses its end */
-    uintptr_t offset;   /* from the function's start, or else equal to in_file */
+    uintptr_t offset;   /* the offset from the function's start; equal to in_file if the function is unknown */
 };
 
-/* Thread-safe. */
+/* Fills *place with the file and the function that contain an address. Thread-safe. */
 void symbols_find(uintptr_t address, enum symbols_source source, struct symbols_place *place);
 
 #endif

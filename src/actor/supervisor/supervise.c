@@ -3,10 +3,10 @@
 #include "actor/supervisor/supervise.h"
 
 enum supervise_state {
-    CHILD_DOWN, /* not running; starts with the next restart that covers it */
+    CHILD_DOWN, /* the child is not running, and starts with the next restart that covers it */
     CHILD_RUNNING,
     CHILD_STOPPING,
-    CHILD_RESTARTING, /* its start failed and will be retried */
+    CHILD_RESTARTING, /* the child's start has failed, and will be retried */
     CHILD_GONE,       /* a temporary child that has exited; never restarted */
 };
 
@@ -106,7 +106,7 @@ static bool supervise_may_restart(struct supervise *s, uint64_t now_ms)
 {
     if (s->max_restarts == 0)
         return false;
-    s->newest = (s->newest + 1) % s->max_restarts; /* overwrites the oldest */
+    s->newest = (s->newest + 1) % s->max_restarts; /* this entry is the oldest, and is overwritten below */
     if (s->restarts == s->max_restarts && now_ms - s->times[s->newest] <= s->period_ms)
         return false;
     if (s->restarts < s->max_restarts)
@@ -156,7 +156,7 @@ static enum supervise_step supervise_next_stop(struct supervise *s, uint32_t *ch
         }
     }
     s->phase = s->ending ? PHASE_ENDED : PHASE_STARTING;
-    return SUPERVISE_RETRY; /* internal: supervise_next continues */
+    return SUPERVISE_RETRY; /* here this only tells supervise_next to continue */
 }
 
 static enum supervise_step supervise_next_start(struct supervise *s, uint32_t *child)
@@ -168,7 +168,7 @@ static enum supervise_step supervise_next_start(struct supervise *s, uint32_t *c
         return SUPERVISE_START;
     s->phase = PHASE_IDLE;
     if (s->started)
-        return SUPERVISE_RETRY; /* internal: supervise_next continues */
+        return SUPERVISE_RETRY; /* here this only tells supervise_next to continue */
     s->started = true;
     return SUPERVISE_READY;
 }

@@ -30,7 +30,7 @@ enum supervise_end {
 struct supervise_child {
     mesh_restart restart;
     uint8_t state;
-    uint8_t event; /* its queued event */
+    uint8_t event; /* the child's queued event */
     uint32_t next; /* the child with the next queued event, as index + 1 */
 };
 
@@ -49,7 +49,8 @@ struct supervise {
     uint32_t retry; /* the child whose start is to be retried, as index + 1 */
 };
 
-/* The caller owns `children` (with `restart` set) and `times` (max_restarts elements); both must outlive s. */
+/* Initializes the state machine. The caller owns `children` (with `restart` set) and `times` (max_restarts elements);
+ * both must outlive s. */
 void supervise_init(struct supervise *s, mesh_restart_strategy strategy, uint32_t max_restarts, uint64_t period_ms,
                     struct supervise_child *children, uint32_t count, uint64_t *times);
 
@@ -59,7 +60,7 @@ enum supervise_step supervise_next(struct supervise *s, uint64_t now_ms, uint32_
 void supervise_started(struct supervise *s, uint32_t child);
 void supervise_start_failed(struct supervise *s, uint32_t child);
 
-/* Reports a child's exit. normal: the exit reason does not restart a transient child. */
+/* Reports a child's exit. `normal` says that the exit reason does not restart a transient child. */
 void supervise_exited(struct supervise *s, uint32_t child, bool normal);
 void supervise_retry(struct supervise *s, uint32_t child);
 

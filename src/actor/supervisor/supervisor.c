@@ -36,7 +36,7 @@ enum { SUPERVISED_SHARDS = 64 };
 struct supervisor_running {
     uint64_t number;  /* the process number, or a unique number for a remote child; 0: not running */
     mesh_pid *remote; /* the pid of a remote child; else NULL */
-    mesh_timer timer; /* ends its time to shut down; zero unless it is stopping */
+    mesh_timer timer; /* ends the time that the child has to shut down; zero unless the child is stopping */
 };
 
 struct supervisor {
@@ -44,8 +44,8 @@ struct supervisor {
     struct spec *spec;
     struct supervisor_running *running;
     uint64_t parent;         /* the process whose exit signal stops the supervisor, or 0 */
-    mesh_from start_caller;  /* waits for the start; call NULL: none */
-    mesh_from *stop_callers; /* wait for the end */
+    mesh_from start_caller;  /* the caller that waits for the start; `call` is NULL if there is none */
+    mesh_from *stop_callers; /* the callers that wait for the supervisor's end */
     size_t stop_count;
     mesh_buf reason; /* the exit reason */
     bool halted;     /* the node is stopping, or an untrappable exit signal is pending */
@@ -106,7 +106,7 @@ static void supervisor_set_failure_reason(struct supervisor *s, const char *id, 
         (void)mesh_build(&s->reason, "{:shutdown, {:failed_to_start_child, ~s, ~a}}", id, mesh_error_name(rc));
 }
 
-/* Skips a failed `init` of a local process, which the runtime has already logged. */
+/* Logs a child's failed start, except for a failed `init` of a local process, which the runtime has already logged. */
 static void supervisor_log_failure(struct runtime *rt, const struct child_spec *entry, int rc, mesh_term why)
 {
     char reason[512] = "";
@@ -201,7 +201,8 @@ static void supervisor_start_child(struct mesh_process *self, struct supervisor 
 static void supervisor_shut_down(struct mesh_process *self, const struct supervisor *s, uint32_t child)
 {
     const struct supervisor_running *r = &s->running[child];
-    bool supervisor = s->spec->children[child].nested != NULL; /* needs time to stop its own children */
+    /* A nested supervisor needs time to stop its own children. */
+    bool supervisor = s->spec->children[child].nested != NULL;
     const struct signal signal = {.kind = MESSAGE_EXIT,
                                   .from = actor_number(self->actor),
                                   .code = supervisor ? EXIT_PLAIN : EXIT_PARENT,
@@ -429,10 +430,11 @@ static const mesh_module supervisor_module = {
     .handle_info = supervisor_handle_info,
     .terminate = supervisor_terminate,
     .idle_timeout_ms = MESH_NEVER,
-    .max_mailbox = UINT32_MAX, /* its messages to itself must never be refused */
+    .max_mailbox = UINT32_MAX, /* the supervisor's messages to itself must never be refused */
 };
 
-/* The shards are guarded, and only supervisor_start_process passes their epoch to a start. */
+/* The capability's shards are guarded (struct local_shard), and only supervisor_start_process passes their epoch to a
+ * start. So no other message can start a process in them. */
 int supervisor_ensure_capability(struct runtime *rt)
 {
     struct capability *cap = NULL;
@@ -490,7 +492,7 @@ int supervisor_stop(struct runtime *rt, const mesh_pid *pid, uint32_t timeout_ms
     if (to.number == 0)
         return MESH_ENOPROCESS;
     int rc = call_server_run(rt, &to, timeout_ms != 0 ? timeout_ms : MESH_NEVER, &result);
-    if (rc == MESH_ETIMEOUT) /* a call that has expired in the mailbox is skipped */
+    if (rc == MESH_ETIMEOUT) /* the supervisor skips a call that has expired in its mailbox, so send an info */
         signal_send(rt, to.number, &(struct signal){.kind = MESSAGE_INFO, .term = mesh_constant(":mesh_stop")});
     result_release(&result);
     return rc;

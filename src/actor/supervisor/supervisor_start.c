@@ -60,7 +60,7 @@ struct spec *spec_create(const mesh_supervisor *options, const struct supervisor
     spec->period_ms = (uint64_t)(options->max_seconds != 0 ? options->max_seconds : 5) * 1000;
     for (; spec->count < options->count; spec->count++)
         if (supervisor_copy_child(&options->children[spec->count], names, &spec->children[spec->count]) != MESH_OK) {
-            spec->count++; /* also frees the partly copied child */
+            spec->count++; /* this makes spec_release free the partly copied child too */
             spec_release(spec);
             return NULL;
         }

@@ -13,7 +13,7 @@ struct runtime;
 struct supervisor_names;
 
 struct child_spec {
-    char *id, *module, *name;   /* module NULL: a supervisor; name NULL: unregistered */
+    char *id, *module, *name;   /* `module` is NULL for a supervisor, and `name` for an unregistered child */
     char *node, *function;      /* where and how a remote child starts; NULL for a local one */
     mesh_term init_arg, global; /* owned; empty if absent */
     mesh_restart restart;
@@ -35,7 +35,7 @@ struct spec {
 
 /* Copies validated options and fills in the defaults. Returns NULL if out of memory. */
 struct spec *spec_create(const mesh_supervisor *options, const struct supervisor_names *names);
-/* Accepts NULL. */
+/* Drops a reference to a specification. NULL is ignored. */
 void spec_release(struct spec *spec);
 
 /* Starts a local process and links it to its parent: `parent` is the number of a local process or 0, and `remote` is

@@ -32,7 +32,7 @@ static bool trace_header_describes_body(const char *name)
     return false;
 }
 
-/* libcurl sends whatever it is given, also a line break. */
+/* Checks a header's name and value, because libcurl sends whatever it is given, even a line break. */
 static bool trace_header_is_well_formed(struct trace_pair header)
 {
     return web_is_token(mesh_str(header.key)) && web_is_header_value(mesh_str(header.value));
@@ -95,7 +95,8 @@ static bool trace_config_take_split(struct trace_config *config, const char *tex
     return taken;
 }
 
-/* A name may be repeated. The exporter describes the body itself. */
+/* Adds a header from the options, whose name may be repeated. A header that describes the body is ignored, because the
+ * exporter sets those itself. */
 static bool trace_config_take_header(struct trace_config *config, struct trace_pair header)
 {
     return trace_header_is_well_formed(header) &&

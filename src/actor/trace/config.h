@@ -17,7 +17,7 @@
 enum {
     TRACE_HEADERS_MAX = 32,
     TRACE_ATTRIBUTES_MAX = 128,
-    TRACE_ATTRIBUTE_BYTES = 2048, /* of a key or a value */
+    TRACE_ATTRIBUTE_BYTES = 2048, /* the most bytes of an attribute's key or value */
     TRACE_WAITING_MAX = 1 << 20,
     TRACE_BATCH_MAX = 8192, /* keeps a request below the 20 MiB that collectors accept */
 };
@@ -26,24 +26,25 @@ enum {
 
 /* How the path of the URL is completed. */
 enum trace_path {
-    TRACE_PATH_DEFAULT,  /* an empty one becomes /v1/traces */
-    TRACE_PATH_EXACT,    /* it stays */
+    TRACE_PATH_DEFAULT,  /* an empty path becomes /v1/traces */
+    TRACE_PATH_EXACT,    /* the path stays as it is */
     TRACE_PATH_APPENDED, /* v1/traces is appended */
 };
 
-/* Owns all its strings. */
+/* The settings of span export. The struct owns all its strings. */
 struct trace_config {
     char *url; /* NULL: nothing is exported */
     enum trace_path path;
-    const char *url_variable; /* static; NULL if the URL is an option */
+    const char *url_variable; /* the static name of the variable that gave the URL; NULL if an option gave it */
     bool is_disabled;         /* a variable has turned the export off */
 
     struct trace_pair headers[TRACE_HEADERS_MAX];
     size_t header_count;
-    struct trace_pair attributes[TRACE_ATTRIBUTES_MAX + 2]; /* of the resource, and the two defaults */
+    /* The attributes of the resource, with room for the two default ones. */
+    struct trace_pair attributes[TRACE_ATTRIBUTES_MAX + 2];
     size_t attribute_count;
 
-    char *ca_file, *cert_file, *key_file; /* or NULL */
+    char *ca_file, *cert_file, *key_file; /* each may be NULL */
     enum mesh_trace_protocol protocol;
     enum mesh_trace_compression compression;
     struct spans_sampler sampler;
@@ -62,7 +63,7 @@ int trace_config_read(const mesh_trace_options *options, const char *node, const
                       struct trace_config *config, mesh_reason *why);
 void trace_config_fini(struct trace_config *config);
 
-/* ---- Between the two sources ---- */
+/* ---- Shared by config.c and otel.c ---- */
 
 /* Whether a URL has the scheme http or https, and a host. */
 bool trace_url_is_valid(const char *url);
@@ -70,7 +71,8 @@ bool trace_url_is_valid(const char *url);
 /* Whether a header is well-formed, and is none of those that describe the body. */
 bool trace_header_is_valid(struct trace_pair header);
 
-/* Add a copy, unless one with this key is there. They return false if there are too many. */
+/* These add a copy of a header or an attribute, unless one with this key exists. They return false if there are too
+ * many. */
 bool trace_config_add_header(struct trace_config *config, struct trace_pair header);
 bool trace_config_add_attribute(struct trace_config *config, struct trace_pair attribute);
 

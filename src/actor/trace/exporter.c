@@ -37,7 +37,7 @@ enum {
 };
 
 struct exporter {
-    /* Immutable. */
+    /* These fields are immutable. */
     struct trace_config config;
     const char *node;
     struct logger *log;
@@ -50,10 +50,10 @@ struct exporter {
     _Atomic uint64_t deadline_ns;
 
     /* Used by the exporter thread only. */
-    unsigned failures;         /* attempts that have failed in a row */
-    mesh_reason failure;       /* of the last of them */
+    unsigned failures;         /* the number of attempts that have failed in a row */
+    mesh_reason failure;       /* the reason why the last of them failed */
     uint64_t backoff_ns;       /* no attempt before this time, except in a stop */
-    uint64_t throttled_ns;     /* the end of Retry-After, which binds a stop too */
+    uint64_t throttled_ns;     /* the end of the collector's Retry-After, which applies during a stop too */
     unsigned stop_failures;    /* attempts that have failed since the stop began */
     struct otlp_response said; /* the last partial success that was logged */
     uint64_t said_ns;
@@ -165,22 +165,22 @@ struct collector_result {
     enum {
         COLLECTOR_ACCEPTED,
         COLLECTOR_TRANSIENT, /* the protocol asks for a retry */
-        COLLECTOR_PERMANENT, /* it forbids one */
+        COLLECTOR_PERMANENT, /* the protocol forbids a retry */
     } outcome;
-    struct otlp_response response; /* if accepted */
-    uint64_t retry_after_ms;       /* if transient: the collector's Retry-After, or 0 */
-    mesh_reason why;               /* unless accepted; it has no text from the collector or the settings */
+    struct otlp_response response; /* valid if the batch was accepted */
+    uint64_t retry_after_ms;       /* for a transient failure: the collector's Retry-After, or 0 */
+    mesh_reason why; /* the reason for a failure; it contains no text from the collector or the settings */
 };
 
-/* A response should have the encoding of the request, but its own label is the better evidence. */
+/* Parses a response. It should have the encoding of the request, but its own Content-Type takes precedence. */
 static struct otlp_response exporter_read_response(bool sends_protobuf, const struct web_response *r)
 {
     const bool says_json = strcasestr(r->type, "json") != NULL, says_protobuf = strcasestr(r->type, "protobuf") != NULL;
     return says_protobuf || (sends_protobuf && !says_json) ? otlp_read_protobuf(r->body) : otlp_read_json(r->body);
 }
 
-/* Posts a body, encoded and compressed as configured, and waits for the response. The status decides, also if the body
- * after it is incomplete. */
+/* Posts a body, encoded and compressed as configured, and waits for the response. The status decides the outcome, even
+ * if the response's body is incomplete. */
 static void exporter_post(struct exporter *e, mesh_bytes body, struct collector_result *result)
 {
     const bool sends_protobuf = e->config.protocol == MESH_TRACE_PROTOBUF;
@@ -280,7 +280,8 @@ static int exporter_encode(const struct exporter *e, const struct span *batch, u
     return rc == MESH_OK && e->config.compression == MESH_TRACE_GZIP ? exporter_compress(body) : rc;
 }
 
-/* Sends a batch until it is accepted or given up, and dequeues it. False: a stop has ended that, and it stays. */
+/* Sends a batch until it is accepted or given up, and dequeues it. Returns false if a stop has ended the attempts; the
+ * batch then stays queued. */
 static bool exporter_deliver(struct exporter *e, mesh_bytes body, uint32_t count)
 {
     const uint64_t retry_ns = e->config.retry_ms * NS_PER_MS, until_ns = clock_now_ns() + retry_ns;
@@ -345,7 +346,8 @@ static void exporter_warn(void *log, const char *variable, const char *why)
               log_bytes("why", mesh_str(why)));
 }
 
-/* Leaves e->client NULL if there is nothing to export to. A variable alone never causes an error. */
+/* Reads the settings and creates the client. Leaves e->client NULL if there is nothing to export to. A variable alone
+ * never causes an error. */
 static int exporter_configure(struct exporter *e, const mesh_trace_options *options, mesh_reason *why)
 {
     int rc = trace_config_read(options, e->node, &(struct trace_warnings){exporter_warn, e->log}, &e->config, why);

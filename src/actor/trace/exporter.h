@@ -20,7 +20,8 @@ void exporter_stop(struct exporter *exporter);
 /* Returns the queue to which spans are added. Thread-safe. */
 struct spans *exporter_spans(const struct exporter *exporter);
 
-/* Returns the delay after so many failures in a row: exponential up to a limit, and spread by a random number. */
+/* Returns the delay after this many failures in a row. It grows exponentially up to a limit, and `random` adds
+ * jitter. */
 uint64_t exporter_backoff_ms(unsigned failures, uint64_t random);
 
 #endif

@@ -18,9 +18,9 @@ struct otel {
     const mesh_trace_options *options;
     const struct trace_warnings *warnings;
     struct trace_config *config;
-    const char *variable;       /* the one that is being read */
-    double ratio;               /* OTEL_TRACES_SAMPLER_ARG */
-    bool names_other_collector; /* than the URL of the options */
+    const char *variable;       /* the name of the variable that is being read */
+    double ratio;               /* the value of OTEL_TRACES_SAMPLER_ARG */
+    bool names_other_collector; /* the variables name a different collector than the URL in the options */
 };
 
 /* Takes a variable's value, which is not empty and may be modified. False: it has warned, and changed nothing. */
@@ -32,7 +32,7 @@ static bool otel_warn(const struct otel *o, const char *why)
     return false;
 }
 
-/* Returns whether the variable is set and valid. */
+/* Passes a variable's value to `take`. Returns whether the variable is set and valid. */
 static bool otel_read(struct otel *o, const char *variable, otel_take_fn take)
 {
     const char *text = getenv(variable);
@@ -168,7 +168,7 @@ static bool otel_take_service(struct otel *o, char *value)
            otel_warn(o, "expected at most 128 attributes");
 }
 
-/* One invalid entry discards the whole list. */
+/* Takes a list of resource attributes. One invalid entry discards the whole list. */
 static bool otel_take_attributes(struct otel *o, char *value)
 {
     struct trace_pair pairs[TRACE_ATTRIBUTES_MAX];
@@ -186,7 +186,7 @@ static bool otel_take_attributes(struct otel *o, char *value)
 
 /* ---- Numbers ---- */
 
-/* Stores a number from 1 to max, or `zero` for 0 if that is not 0 itself. */
+/* Stores a number from 1 to max. The value 0 is stored as `zero`, or is invalid if `zero` is 0. */
 static bool otel_take_number(struct otel *o, const char *value, uint32_t max, uint32_t zero, uint32_t *number)
 {
     char why[64];
@@ -208,7 +208,8 @@ static bool otel_take_export_timeout(struct otel *o, char *value)
 {
     if (!otel_take_number(o, value, INT32_MAX, MESH_NEVER, &o->config->retry_ms))
         return false;
-    if (o->config->retry_ms < o->options->timeout_ms) /* it must not shorten what an option has set */
+    /* The variable must not shorten the timeout that an option has set. */
+    if (o->config->retry_ms < o->options->timeout_ms)
         o->config->retry_ms = o->options->timeout_ms;
     return true;
 }
@@ -232,7 +233,7 @@ static bool otel_take_batch_size(struct otel *o, char *value)
 
 /* ---- The sampler ---- */
 
-/* Not strtod, whose decimal point depends on the program's locale. */
+/* Parses the sampling ratio. It avoids strtod, whose decimal point depends on the program's locale. */
 static bool otel_take_ratio(struct otel *o, char *value)
 {
     double ratio = 0;

@@ -45,7 +45,7 @@ struct otlp_span {
     char name[2 * MESH_NAME_SIZE + 16];
     unsigned kind;
     bool has_parent;
-    const char *error; /* the message of its status; NULL: it has none */
+    const char *error; /* the message of the span's error status; NULL if it has none */
     size_t attribute_count;
     struct otlp_attribute attributes[OTLP_SPAN_ATTRIBUTES];
 };
@@ -61,7 +61,8 @@ static void otlp_add_text(struct otlp_span *out, const char *key, mesh_bytes tex
     otlp_add(out, (struct otlp_attribute){.key = key, .type = OTLP_STRING, .text = text});
 }
 
-/* The reason of a failed attempt is "status CODE" or "ERROR: DETAIL", and its type that code or error. */
+/* Describes the span of a fetch. The reason of a failed attempt is "status CODE" or "ERROR: DETAIL", and the error's
+ * type is then that CODE or ERROR. */
 static void otlp_describe_fetch(const struct span *span, struct otlp_span *out)
 {
     const char *type = span->reason + (strncmp(span->reason, "status ", 7) == 0 ? 7 : 0);
@@ -168,7 +169,8 @@ static void otlp_put_span(struct otlp_writer *w, const struct otlp_source *sourc
         otlp_put_attribute(w, i, &d.attributes[i]);
     otlp_put(w, "]");
     if (d.error != NULL) {
-        otlp_put_text(w, ",\"status\":{\"code\":2,\"message\":", mesh_str(d.error)); /* OTLP_STATUS_ERROR */
+        /* The code 2 is OTLP_STATUS_ERROR. */
+        otlp_put_text(w, ",\"status\":{\"code\":2,\"message\":", mesh_str(d.error));
         otlp_put(w, "}");
     }
     otlp_put(w, "}");

@@ -8,10 +8,10 @@
 #include "actor/trace/config.h"
 #include "actor/trace/spans.h"
 
-/* Origin of the spans. No string has more than TRACE_ATTRIBUTE_BYTES. */
+/* The origin of the spans. No string is longer than TRACE_ATTRIBUTE_BYTES. */
 struct otlp_source {
     const char *node;
-    const struct trace_pair *attributes; /* of the resource */
+    const struct trace_pair *attributes; /* the attributes of the resource */
     size_t attribute_count;
 };
 
@@ -25,11 +25,12 @@ enum { OTLP_MESSAGE_BYTES = 300 };
 struct otlp_response {
     uint64_t rejected;
     size_t message_len;
-    char message[OTLP_MESSAGE_BYTES]; /* its beginning: any bytes, without a NUL */
+    /* The beginning of the collector's message: any bytes, without a terminating NUL. */
+    char message[OTLP_MESSAGE_BYTES];
 };
 
-/* Read untrusted bytes in linear time. Truncated or malformed JSON gives all zero; of such Protocol Buffers, the
- * result has what precedes the fault. */
+/* These read a response of untrusted bytes in linear time. For truncated or malformed JSON, the result is all zero. For
+ * such Protocol Buffers, it has the fields that precede the fault. */
 struct otlp_response otlp_read_json(mesh_bytes body);
 struct otlp_response otlp_read_protobuf(mesh_bytes body);
 

@@ -58,7 +58,7 @@ struct otlp_cursor {
 
 struct otlp_field {
     uint64_t tag;    /* the field's number, shifted by 3, and its wire type */
-    uint64_t number; /* of a varint */
+    uint64_t number; /* the value, if the field is a varint */
     struct otlp_cursor content;
 };
 
@@ -76,7 +76,7 @@ static bool otlp_read_varint(struct otlp_cursor *c, uint64_t *number)
     return false;
 }
 
-/* Content that the body does not have in full is cut. */
+/* Reads the next field. Content that extends beyond the body is truncated. */
 static bool otlp_read_field(struct otlp_cursor *c, struct otlp_field *field)
 {
     if (!otlp_read_varint(c, &field->tag))

@@ -14,7 +14,7 @@
 #include "base/util/threads/wait.h"
 
 struct spans {
-    /* Immutable. */
+    /* These fields are immutable. */
     uint32_t capacity;
     uint32_t batch; /* at most half the capacity, so that the next batch fills while one is sent */
     struct spans_sampler sampler;
@@ -72,10 +72,11 @@ void spans_configure(struct spans *spans, uint32_t max_batch, struct spans_sampl
     spans->sampler = sampler;
 }
 
-/* The high values are selected, as in OpenTelemetry's consistent probability sampling. */
+/* Whether the sampler selects a trace. It selects the high values, as OpenTelemetry's consistent probability sampling
+ * does. */
 static bool spans_selects(const struct spans *spans, const mesh_trace *trace)
 {
-    const uint64_t value = load_be64(trace->trace_id + 8) % SPANS_ALL; /* its last seven bytes */
+    const uint64_t value = load_be64(trace->trace_id + 8) % SPANS_ALL; /* the last seven bytes of the trace's id */
     return value >= SPANS_ALL - spans->sampler.share;
 }
 

@@ -26,15 +26,15 @@ struct span {
     char id[SPAN_ID_BYTES];         /* process id, possibly truncated */
     char reason[SPAN_REASON_BYTES]; /* error text, NUL-terminated; may be empty */
 
-    /* Of SPAN_FETCH. */
-    uint16_t status; /* or 0 */
+    /* These fields are only for SPAN_FETCH. */
+    uint16_t status; /* the HTTP status, or 0 */
     uint32_t attempt;
     char request[SPAN_REQUEST_BYTES]; /* the method, a space, and the service or origin; NUL-terminated */
 };
 
 struct spans;
 
-/* capacity is at least 1. May return MESH_ENOMEM or MESH_ESYSTEM. */
+/* Creates a queue, whose capacity must be at least 1. May return MESH_ENOMEM or MESH_ESYSTEM. */
 int spans_create(uint32_t capacity, struct spans **spans);
 void spans_destroy(struct spans *spans);
 
@@ -45,14 +45,15 @@ uint64_t spans_random(struct spans *spans);
 
 /* Selects traces by the last seven bytes of their ids, which W3C Trace Context makes random, so all nodes agree. */
 struct spans_sampler {
-    uint64_t share;      /* of SPANS_ALL */
-    bool ignores_parent; /* it also decides for traces that began elsewhere */
+    uint64_t share;      /* the fraction of traces that are selected, out of SPANS_ALL */
+    bool ignores_parent; /* the sampler also decides for traces that began elsewhere */
 };
 
 /* Returns the sampler that begins one in n traces; none for 0 or MESH_NEVER. */
 struct spans_sampler spans_one_in(uint32_t n);
 
-/* Call before the queue is shared. The defaults are SPANS_BATCH, and a sampler that begins no trace. */
+/* Sets the batch size and the sampler. Call it before the queue is shared. The defaults are SPANS_BATCH, and a sampler
+ * that begins no trace. */
 void spans_configure(struct spans *spans, uint32_t max_batch, struct spans_sampler sampler);
 
 /* Returns whether spans of this trace are recorded. Thread-safe. */
