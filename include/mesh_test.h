@@ -145,9 +145,9 @@ MESH_API void mesh_test_client_leave(mesh_test_client *client);
 /* A request, as its server sees it. It is valid until mesh_test_end. */
 typedef struct mesh_test_fetch {
     const char *method;
-    const char *url;   /* absolute */
+    const char *url;   /* the absolute URL */
     mesh_term headers; /* a list of {name, value}, with those that the node adds; see mesh_http_header */
-    mesh_bytes body;   /* a NUL follows it */
+    mesh_bytes body;   /* the request's body, followed by a NUL */
     bool is_open;      /* the node still waits for the response */
 } mesh_test_fetch;
 

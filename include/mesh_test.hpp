@@ -30,7 +30,7 @@ namespace mesh
 struct test_options {
     std::uint64_t seed = 1; // see mesh_test_begin
     std::size_t servers = 1;
-    node_options node{}; // of every node; name and store are replaced
+    node_options node{}; // the options of every node; name and store are replaced
 };
 
 namespace detail
@@ -56,7 +56,7 @@ struct simulation {
 struct test_reply {
     int error = MESH_OK;
     bool refused = false;
-    int status = 0;  // of a refusal, if the handler has chosen one
+    int status = 0;  // the HTTP status of a refusal, if the handler has chosen one
     kept_term value; // the reply, or the reason of a refusal
 
     explicit operator bool() const noexcept
@@ -468,7 +468,7 @@ class test : private detail::simulation, public node_ref
 
     node_options options_;
     const mesh_store *store_;
-    std::vector<mesh_node *> servers_; // null: killed
+    std::vector<mesh_node *> servers_; // the entry of a killed server is null
     std::vector<setup> settings_, setups_;
     std::function<void(test_fetch)> answer_;
 };

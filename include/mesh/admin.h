@@ -79,8 +79,8 @@ MESH_API int mesh_check_tls_files(const char *node, const char *cert, const char
 /* The request and the result of mesh_store_reclaim. Set size to sizeof(mesh_reclaim). */
 typedef struct mesh_reclaim {
     size_t size;
-    const char *capability, *module; /* of the senders */
-    bool deletes;                    /* false: only count */
+    const char *capability, *module; /* the capability and the module of the senders */
+    bool deletes;                    /* true to delete; false only to count */
     /* Also delete the senders' own records. If such an id posts again, its attempt keys repeat, and a receiver in
      * another store takes its posts for duplicates. */
     bool ids_are_retired;
@@ -171,10 +171,10 @@ typedef struct mesh_letter_count {
 /* The saved messages that are stuck in a node's store. Set size to sizeof(mesh_letter_stats). */
 typedef struct mesh_letter_stats {
     size_t size;
-    char store[MESH_STORE_LABEL_SIZE]; /* equal on nodes that share a store, and so count the same letters */
+    char store[MESH_STORE_LABEL_SIZE]; /* the store's label; nodes that share a store have the same label and counts */
     uint64_t counted_ms;               /* time of the count, in ms since 1970; 0 if there has been none yet */
-    mesh_letter_count posts;           /* that have been failing for seconds, or wait behind one that has */
-    mesh_letter_count reminders;       /* that are overdue by seconds */
+    mesh_letter_count posts;           /* posts that have been failing for seconds, or wait behind one that has */
+    mesh_letter_count reminders;       /* reminders that are overdue by seconds */
     mesh_letter_count dead;            /* reminders, returned posts and outcomes of fetches that were given up */
 } mesh_letter_stats;
 

@@ -12,11 +12,11 @@ extern "C" {
 typedef struct mesh_check_options {
     size_t size;
     const char *file;           /* the new build of a plugin */
-    const char *old_file;       /* an earlier build; excludes `store` */
-    const char *store;          /* a path or address. A file store must not be open in this program */
-    const char *const *modules; /* the names of those to check; NULL or empty: all */
+    const char *old_file;       /* an earlier build of the plugin; cannot be combined with `store` */
+    const char *store;          /* a store's path or address. A file store must not be open in this program */
+    const char *const *modules; /* the names of the modules to check; NULL or empty for all */
     const char *const *accept;  /* paths whose records count as retired */
-    bool force;                 /* accept them even if their data remains */
+    bool force;                 /* accept the paths in `accept` even if their data remains */
     /* Called for each scanned row, with the counts so far. */
     void (*progress)(void *context, uint64_t processes, uint64_t rows);
     void *context;

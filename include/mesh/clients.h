@@ -46,13 +46,13 @@ enum { MESH_EVENT_MAX = 255 /* maximum length of an event's name, in bytes */ };
 enum {
     MESH_CLIENT_DATA_MAX_BYTES = 16384,
     MESH_PRESENCE_MAX_BYTES = 1024,
-    MESH_PRESENCE_MAX_ELEMENTS = 48 /* the map, and all keys and values in it */
+    MESH_PRESENCE_MAX_ELEMENTS = 48 /* maximum elements, counting the map and all its keys and values */
 };
 
 /* A client, as a handler sees it. The views are valid until the handler returns. */
 typedef struct mesh_client {
     uint64_t id;        /* identifies the join, and is below 2^53; 0 in a request */
-    mesh_bytes subject; /* who it is, according to its token; empty if it is anonymous (nil in the term) */
+    mesh_bytes subject; /* the subject of the client's token; empty if the client is anonymous (nil in the term) */
     mesh_term claims;   /* all claims of the token: a map with binary keys */
 } mesh_client;
 

@@ -238,9 +238,9 @@ typedef struct mesh_cluster_stats {
     uint64_t drained; /* drain state (see mesh_drain): 0 serving, 1 draining, 2 fully drained */
 
     /* When the TLS certificates in use expire, in ms since 1970; 0 if there is no such certificate. */
-    uint64_t certificate_expires_ms; /* this node's */
-    uint64_t chain_expires_ms;       /* the first of its intermediate certificates to expire */
-    uint64_t ca_expires_ms;          /* that of the CA which signs it */
+    uint64_t certificate_expires_ms; /* the expiry of this node's certificate */
+    uint64_t chain_expires_ms;       /* the earliest expiry among this node's intermediate certificates */
+    uint64_t ca_expires_ms;          /* the expiry of the CA certificate that signs this node's chain */
     uint64_t tls_files_refused;      /* 1 while changed TLS files are refused and the old ones stay in use, else 0 */
 
     /* The number of peers whose refusal keeps this node from serving (see serve_when_refused), or 0. */

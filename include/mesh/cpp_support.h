@@ -49,7 +49,7 @@ typedef struct mesh_cpp_field {
 typedef struct mesh_cpp_layout {
     const mesh_cpp_field *fields;
     size_t count;               /* at most 64 */
-    const char *const *dropped; /* ends with NULL */
+    const char *const *dropped; /* the names of the dropped fields, followed by NULL */
 } mesh_cpp_layout;
 
 /* The fields of a term that a struct does not have. Both terms are owned maps, or empty. */
@@ -199,7 +199,7 @@ typedef struct mesh_cpp_row_types {
 
 /* The accesses that depend on a table's types. The numbers are part of the ABI. */
 enum mesh_cpp_access {
-    MESH_CPP_DECODE = 1, /* of a row that was found */
+    MESH_CPP_DECODE = 1, /* the decoding of a row that was found */
     MESH_CPP_SEARCH = 2, /* a lookup that has found nothing, or a scan with a bound */
     MESH_CPP_PUT = 4,
     MESH_CPP_ERASE = 8,
@@ -218,12 +218,12 @@ MESH_API int mesh_cpp_table_put(const char *table, const mesh_cpp_row_types *typ
 /* ---- Live clients ---- */
 
 enum { MESH_CPP_JOIN, MESH_CPP_EVENT, MESH_CPP_REQUEST };
-enum { MESH_CPP_ACCEPTS = INT32_MIN }; /* in the place of an HTTP status */
+enum { MESH_CPP_ACCEPTS = INT32_MIN }; /* a special value that is passed in place of an HTTP status */
 
 /* A call of a live client. Its terms point into the message. */
 typedef struct mesh_cpp_client_call {
     int kind;
-    mesh_bytes name; /* "join" for a join */
+    mesh_bytes name; /* the name of the call; "join" for a join */
     mesh_term who, payload;
 } mesh_cpp_client_call;
 

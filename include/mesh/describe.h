@@ -26,7 +26,7 @@ typedef struct mesh_method {
     const char *name;
     const struct mesh_field *argument, *result;
     const struct mesh_typed_method_ *typed;    /* private: set by MESH_METHODS */
-    const struct mesh_dispatcher_ *dispatcher; /* likewise */
+    const struct mesh_dispatcher_ *dispatcher; /* private: set by MESH_METHODS */
 } mesh_method;
 
 /* name: the message is {:name, Argument}, or :name if `argument` is NULL. It matches "{:name, ~m}".
@@ -40,16 +40,16 @@ typedef struct mesh_method {
 /* The library's variables for a method, which it sets once. Internal. */
 typedef struct mesh_method_slot_ {
     const void *plan;
-    uint32_t head; /* for mesh_frame_ */
+    uint32_t head; /* the value for the `head` of a mesh_frame_ */
 } mesh_method_slot_;
 
 /* A method of MESH_METHODS (mesh/actor.h). Internal. */
 typedef struct mesh_typed_method_ {
-    uint8_t prefix[4]; /* of its message, before the name: a tuple's tag and arity, and an atom's tag and length */
+    uint8_t prefix[4]; /* the message's bytes before the name: a tuple's tag and arity, an atom's tag and length */
     char name[124];
     const char *module;
-    const mesh_field *parameters; /* as members of the frame */
-    mesh_field result;            /* zeroed for void */
+    const mesh_field *parameters; /* the parameters, described as members of the frame */
+    mesh_field result;            /* the row that describes the result; zeroed for void */
     mesh_method_slot_ *slot;
     uint32_t frame_size;
     bool is_const, is_later;
@@ -66,8 +66,8 @@ typedef struct mesh_handle_ {
 typedef struct mesh_frame_ {
     const mesh_typed_method_ *method;
     void *result;
-    bool is_unfit; /* an integer does not fit its parameter */
-    uint32_t head; /* unless 0, this and the arguments after it are the message */
+    bool is_unfit; /* true if an integer argument does not fit its parameter */
+    uint32_t head; /* if not 0, the message consists of this member and the arguments after it */
 } mesh_frame_;
 
 /* Returns the function that calls a method. Its arguments lie as after a mesh_frame_, but need not be aligned.
@@ -84,9 +84,9 @@ enum mesh_shape_kind {
     MESH_SHAPE_VOID_, /* as a part of a struct: a member that is not a field */
     MESH_SHAPE_NIL_,
     MESH_SHAPE_BOOL_,
-    MESH_SHAPE_INTEGER_, /* from min to max */
+    MESH_SHAPE_INTEGER_, /* an integer from min to max */
     MESH_SHAPE_FLOAT_,
-    MESH_SHAPE_STRING_, /* of at most max bytes, unless that is 0 */
+    MESH_SHAPE_STRING_, /* a string of at most max bytes; unlimited if max is 0 */
     MESH_SHAPE_ATOM_,
     MESH_SHAPE_ENUM_,     /* labels: the values */
     MESH_SHAPE_STRUCT_,   /* parts: the members; min is 1 if it may accept other fields */
@@ -97,9 +97,9 @@ enum mesh_shape_kind {
     MESH_SHAPE_MAP_,      /* parts: key and value */
     MESH_SHAPE_VARIANT_,  /* parts: the alternatives; labels: their tags, which may be digits, or "" for the index */
     MESH_SHAPE_DURATION_, /* one part: the count of periods of min / max seconds */
-    MESH_SHAPE_TIME_,     /* the same, since 1970 */
+    MESH_SHAPE_TIME_,     /* like MESH_SHAPE_DURATION_, for the time since 1970 */
     MESH_SHAPE_METHOD_,   /* parts: the result, and then the parameters; min is 1 if const, and max is 1 if typed */
-    MESH_SHAPE_CLIENTS_,  /* the same, for a method that only live clients invoke, without its first parameter */
+    MESH_SHAPE_CLIENTS_,  /* like MESH_SHAPE_METHOD_, for a method only for live clients; omits its first parameter */
     MESH_SHAPE_MODULE_,   /* parts: the methods, and then the state; labels: their names */
     MESH_SHAPE_KINDS_
 };
@@ -112,7 +112,7 @@ enum {
     MESH_SHAPE_SYSTEM_CLOCK_ = 2,   /* a time of std::chrono::system_clock, not of mesh::clock */
     MESH_SHAPE_KEEPS_ = 4,          /* a struct that keeps unknown fields: a state, or one with a mesh::rest */
     MESH_SHAPE_UPGRADES_ = 8,       /* a struct with upgrade_fields */
-    MESH_SHAPE_HAND_WRITTEN_ = 16,  /* of the kind ANY, but its own codec decides which terms it reads */
+    MESH_SHAPE_HAND_WRITTEN_ = 16,  /* a shape of the kind ANY whose own codec decides which terms it reads */
     MESH_SHAPE_CONVERTED_ = 32,     /* a codec_by; all else but type_name describes the type that it converts to */
     MESH_SHAPE_UNTYPED_ = 64,       /* a module that is not a typed actor, and has no description */
     MESH_SHAPE_OWN_RESTORE_ = 128,  /* a module whose hand-written restore may read more than its state's type */
@@ -140,7 +140,7 @@ struct mesh_module;
 typedef struct mesh_module_details {
     const struct mesh_shape *state;
     mesh_trial_fn try_state;
-    mesh_trial_fn try_message; /* of a post or a reminder, such as {:add, Item} */
+    mesh_trial_fn try_message; /* decodes the message of a post or a reminder, such as {:add, Item} */
     mesh_tables_fn tables;
     int (*write_defaults)(mesh_buf *out);                   /* writes the snapshot of a newly constructed object */
     bool (*takes_frames)(const struct mesh_module *module); /* false if the program has replaced one of its handlers */
@@ -152,11 +152,11 @@ typedef bool (*mesh_members_fn)(struct mesh_field *rows);
 /* The members of a mesh_shape that only the comparison of saved types reads. */
 typedef struct mesh_shape_details {
     uint32_t flags;
-    const char *type_name;             /* qualified; of a struct, an enum or a type with its own codec, or else NULL */
-    const char *const *alternatives;   /* of a variant: the qualified name of each */
-    const char *const *declared;       /* of a struct, an enum or a module: each part's or value's name in the source */
-    const mesh_module_details *module; /* of a module */
-    mesh_members_fn list_members;      /* of a struct that its fields do not fill, or a module that saves nothing */
+    const char *type_name;             /* qualified name of a struct, an enum or a type with its own codec, or NULL */
+    const char *const *alternatives;   /* the qualified name of each alternative of a variant */
+    const char *const *declared;       /* the source name of each part of a struct or module, or value of an enum */
+    const mesh_module_details *module; /* the details of a module */
+    mesh_members_fn list_members;      /* set for a struct that its fields do not fill, or a module saving nothing */
 } mesh_shape_details;
 
 /* ---- Shapes. Internal ---- */
@@ -164,13 +164,13 @@ typedef struct mesh_shape_details {
 /* The description of a C++ type, from mesh/cpp/describe.hpp. Shapes may refer to each other in cycles. Internal. */
 typedef struct mesh_shape {
     uint32_t kind;
-    uint32_t count; /* of parts, or of an enum's values */
+    uint32_t count; /* the number of parts, or of an enum's values */
     const struct mesh_shape *const *parts;
     int64_t min;
     uint64_t max;
-    const char *name; /* of a struct or an enum */
+    const char *name; /* the name of a struct or an enum */
     const char *const *labels;
-    const struct mesh_cpp_layout *layout; /* of a struct */
+    const struct mesh_cpp_layout *layout; /* the fields of a struct */
     mesh_shape_details details;
 } mesh_shape;
 

@@ -27,7 +27,7 @@
 extern "C" {
 #endif
 
-/* An endpoint of a node. One serves a whole gateway. */
+/* An endpoint of a node. One endpoint serves a whole gateway. */
 typedef struct mesh_endpoint mesh_endpoint;
 
 /* The handle of one join. */
@@ -35,10 +35,10 @@ typedef struct mesh_join mesh_join;
 
 /* Why a join has ended. */
 typedef enum mesh_join_end {
-    MESH_JOIN_REFUSED, /* before `joined`: the handler has refused it, or the call has failed */
-    MESH_JOIN_LEFT,    /* by mesh_endpoint_leave, before or after `joined` */
-    MESH_JOIN_EJECTED, /* by mesh_client_eject: the client must not join again by itself */
-    MESH_JOIN_LOST     /* it may have missed a message, or the process has ended: the client must join again */
+    MESH_JOIN_REFUSED, /* before `joined`: the handler has refused the join, or the call has failed */
+    MESH_JOIN_LEFT,    /* mesh_endpoint_leave was called, before or after `joined` */
+    MESH_JOIN_EJECTED, /* mesh_client_eject was called: the client must not join again by itself */
+    MESH_JOIN_LOST     /* the client may have missed a message, or the process has ended: it must join again */
 } mesh_join_end;
 
 /* The outcome of a join, an event or a request, in the form that a client may see. */
@@ -71,8 +71,8 @@ typedef struct mesh_endpoint_options {
 
 /* Who a client is. The gateway has verified this. */
 typedef struct mesh_identity {
-    mesh_bytes subject; /* empty: anonymous */
-    mesh_term claims;   /* a map; an empty one if data is NULL */
+    mesh_bytes subject; /* the client's subject; empty if the client is anonymous */
+    mesh_term claims;   /* the client's claims, as a map; an empty map if data is NULL */
 } mesh_identity;
 
 /* Opens an endpoint. Call it from a plain thread, after mesh_cluster_join if the node joins a cluster, and close the

@@ -28,10 +28,10 @@ extern "C" {
 
 /* How the body of a successful response is delivered. */
 typedef enum mesh_fetch_stream {
-    MESH_FETCH_WHOLE,  /* in the outcome */
+    MESH_FETCH_WHOLE,  /* as a whole, in the outcome of the fetch */
     MESH_FETCH_EVENTS, /* as server-sent events */
     MESH_FETCH_LINES,  /* as lines without their line breaks, such as those of newline-delimited JSON */
-    MESH_FETCH_CHUNKS, /* as it arrives */
+    MESH_FETCH_CHUNKS, /* in chunks, as the bytes arrive */
 } mesh_fetch_stream;
 
 typedef struct mesh_fetch_header {
@@ -46,17 +46,17 @@ typedef struct mesh_fetch_request {
     const char *url;
     const char *method;               /* default "POST" if body.data is set, and otherwise "GET" */
     const mesh_fetch_header *headers; /* ended by an entry whose name is NULL */
-    const char *content_type;         /* a further header */
+    const char *content_type;         /* the value of a Content-Type header, which is added to `headers` */
     mesh_bytes body;
     mesh_term message; /* delivered with the outcome; default nil */
 
     mesh_fetch_stream stream;
-    mesh_term start_message, event_message; /* of a stream; default: message */
+    mesh_term start_message, event_message; /* messages for a stream's start and events; default: message */
 
-    uint32_t attempts;   /* default 8. With 1, the request is sent at most once */
+    uint32_t attempts;   /* maximum attempts; default 8. With 1, the request is sent at most once */
     uint32_t retry_ms;   /* the delay before the second attempt, which then doubles up to an hour; default 1,000 */
-    uint32_t timeout_ms; /* of one attempt; default 60,000, or an hour for a stream */
-    uint32_t silence_ms; /* without a byte; default: timeout_ms, or 60,000 for a stream */
+    uint32_t timeout_ms; /* time limit of one attempt; default 60,000, or an hour for a stream */
+    uint32_t silence_ms; /* longest wait for the next byte; default: timeout_ms, or 60,000 for a stream */
     uint32_t max_body;   /* bytes of a response, or of one event; default 4 MiB, at most half of max_message */
     bool replace;        /* cancels a pending fetch of the same name */
 

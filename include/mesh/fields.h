@@ -76,17 +76,17 @@ enum mesh_field_kind {
     MESH_FIELD_VIEW_, /* a mesh_term. Also the count_kind of a MESH_REST or MESH_UNSAVED that is copied */
     MESH_FIELD_CLIENT_,
     MESH_FIELD_REQUESTER_,
-    MESH_FIELD_LIST_,   /* only a count_kind: the row is the only one of a MESH_LIST */
-    MESH_FIELD_HANDLE_, /* likewise: the unsaved row is the only one of the handle of a method that replies later */
-    MESH_FIELD_INNER_,  /* likewise: the row is the only one of an array that is the element of another */
+    MESH_FIELD_LIST_,   /* used only as a count_kind: marks the single row of a MESH_LIST */
+    MESH_FIELD_HANDLE_, /* used only as a count_kind: marks the single, unsaved row of the handle for a later reply */
+    MESH_FIELD_INNER_,  /* used only as a count_kind: marks the single row of an array inside another array */
 };
 
 /* The last row of MESH_FIELDS has the struct's tag as its name, a probe as its `convert`, and one of these as its
  * count_kind. The probe gets memory that is aligned like the struct, and longer by that alignment and 32 bytes. It
  * fails if it cannot tell. The numbers are part of the ABI. Internal. */
 enum mesh_probe_kind {
-    MESH_PROBE_PADDING_, /* it zeroes the struct's padding */
-    MESH_PROBE_COUNTS_,  /* at the offsets of some members, it stores the number of members from there on */
+    MESH_PROBE_PADDING_, /* the probe zeroes the struct's padding */
+    MESH_PROBE_COUNTS_,  /* at the offsets of some members, the probe stores the number of members from there on */
 };
 
 /* A conversion for MESH_CONVERT: sets members of the struct `object` from value, which is valid until it returns. It
@@ -97,18 +97,18 @@ typedef int (*mesh_convert_fn)(void *object, mesh_term value);
 /* A row of a field table. Create it with one of the macros below; the members are private. */
 typedef struct mesh_field {
     const char *name;
-    uint8_t kind;        /* enum mesh_field_kind; for an array, that of its elements */
-    uint8_t count_size;  /* of an array's count, in bytes; 0 if it has none */
+    uint8_t kind;        /* an enum mesh_field_kind; for an array, the kind of its elements */
+    uint8_t count_size;  /* the size in bytes of an array's count member; 0 if there is none */
     uint8_t count_kind;  /* whether the count is signed */
-    uint32_t owner_size; /* of the struct that has the member; 0 if the row names none */
+    uint32_t owner_size; /* the size of the struct that has the member; 0 if the row names no struct */
     uint32_t offset;
-    uint32_t size;                   /* of the member, or of an array's element */
-    uint32_t capacity, count_offset; /* of an array */
-    uint32_t name_count;             /* of an enum; in a MESH_UNSAVED, the code of its type */
+    uint32_t size;                   /* the size of the member, or of an array's element */
+    uint32_t capacity, count_offset; /* an array's capacity, and the offset of its count member */
+    uint32_t name_count;             /* the number of an enum's names; in a MESH_UNSAVED, the code of its type */
     const void *details;             /* a struct's table, an enum's names, or a default value */
     mesh_convert_fn convert;
-    const char *owner_name;      /* of the struct that has the member; NULL if the row names none */
-    uint32_t align, owner_align; /* of the member, or 0 if that is unknown; and of its struct */
+    const char *owner_name;      /* the name of the struct that has the member; NULL if the row names no struct */
+    uint32_t align, owner_align; /* the alignments of the member (0 if unknown) and of its struct */
 } mesh_field;
 
 /* Replaces the content of buf with the map of a struct, like the pattern "~m". After an error buf is empty.
@@ -148,8 +148,8 @@ MESH_API void mesh_struct_free(mesh_arg value);
 
 /* ---- Rows for members. T is the struct's type. A member of an unsuitable type does not compile ---- */
 
-/* A number, bool, char[N], const char * or mesh_bytes, or a fixed array of one, with up to two dimensions; a char * or
- * mesh_term. */
+/* A number, bool, char[N], const char * or mesh_bytes, or a fixed array of one of these with up to two dimensions. The
+ * member may also be a char * or a mesh_term. */
 #define MESH_FIELD(T, member) {MESH_FIELD_ROW_(T, member, __typeof__(MESH_OF_(T, member)))}
 
 /* An enum, as an atom. names is an array of strings, indexed by value; NULL marks a gap. Only the strings are
@@ -246,7 +246,7 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
     _Generic(&(value), MESH_PLAIN_TYPES_(MESH_IF_POINTER_) char *: MESH_CHAR_KIND_,                                    \
         char(*)[sizeof(value)]: MESH_FIELD_CHARS_, char **: MESH_FIELD_STRING_, mesh_term *: MESH_FIELD_TERM_)
 
-/* The *leaf* of a type is what remains without its dimensions, of which that of a char[N] is none. MESH_ELEMENT_OF_
+/* The *leaf* of a type is the type without its array dimensions; a char[N] counts as a leaf. MESH_ELEMENT_OF_
  * removes one dimension, if there is one. MESH_LEAF_KIND_ is 0 for an unsuitable type; its further arguments give the
  * kinds of further types. */
 #define MESH_SAME_(A, B) __builtin_types_compatible_p(A, B)

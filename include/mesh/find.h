@@ -40,14 +40,14 @@ typedef struct mesh_query {
 } mesh_query;
 
 typedef struct mesh_tagged {
-    mesh_bytes id;    /* followed by a NUL that len does not count, like value */
-    mesh_bytes value; /* of the tag */
+    mesh_bytes id;    /* the process's id. Both id and value are followed by a NUL that len does not count */
+    mesh_bytes value; /* the value of the tag */
 } mesh_tagged;
 
 /* A page of matches, in order of their values. Equal values are in an order that the store chooses. */
 typedef struct mesh_found {
     const mesh_tagged *match;
-    size_t count;    /* below the limit only on the last page, or if the ids and values are large */
+    size_t count;    /* number of matches; below the limit only on the last page, or if ids and values are large */
     mesh_bytes next; /* the cursor of the next page, which is valid on every node; empty on the last page */
     void *held;      /* private to the library */
 } mesh_found;

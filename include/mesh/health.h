@@ -13,19 +13,19 @@ extern "C" {
  * docs/reference/health.md has the causes, and docs/runbook.md the remedies. */
 enum mesh_health_state {
     MESH_HEALTH_SERVING,
-    MESH_HEALTH_STARTING,          /* it waits for discovery to find its peers */
+    MESH_HEALTH_STARTING,          /* the node waits for discovery to find its peers */
     MESH_HEALTH_DRAINING,          /* mesh_drain or a stop has begun */
-    MESH_HEALTH_DRAINED,           /* it has handed everything over */
+    MESH_HEALTH_DRAINED,           /* the node has handed everything over */
     MESH_HEALTH_CRASHED,           /* user code has caused a fatal signal, and the node drains before it ends */
-    MESH_HEALTH_NO_MAJORITY,       /* it is not connected to a majority of majority_of nodes */
-    MESH_HEALTH_LEASE_EXPIRED,     /* it was paused, and runs no handler until its peers have answered */
-    MESH_HEALTH_EXCLUDED,          /* its store, shard count or strategy for a capability is not the cluster's */
-    MESH_HEALTH_STORE_UNPROVEN,    /* for 3 s, its database has not been proven to be that of its peers */
+    MESH_HEALTH_NO_MAJORITY,       /* the node is not connected to a majority of majority_of nodes */
+    MESH_HEALTH_LEASE_EXPIRED,     /* the node was paused, and runs no handler until its peers have answered */
+    MESH_HEALTH_EXCLUDED,          /* the node's store, shard count or strategy for a capability is not the cluster's */
+    MESH_HEALTH_STORE_UNPROVEN,    /* for 3 s, the node's database has not been proven to be that of its peers */
     MESH_HEALTH_STORE_STALLED,     /* a commit or load has not returned for 3 s */
-    MESH_HEALTH_STORE_UNREACHABLE, /* its database refuses connections or reads */
+    MESH_HEALTH_STORE_UNREACHABLE, /* the node's database refuses connections or reads */
     MESH_HEALTH_STORE_FULL,        /* commits fail for lack of space */
-    MESH_HEALTH_STORE_FAILING,     /* saves fail for another reason, or peers still have its shards after that */
-    MESH_HEALTH_REFUSED,           /* its configured peers have refused its cookie or TLS since it started */
+    MESH_HEALTH_STORE_FAILING,     /* saves fail for another reason, or peers still have the node's shards after that */
+    MESH_HEALTH_REFUSED,           /* the node's configured peers have refused its cookie or TLS since it started */
     MESH_HEALTH_STALLED,           /* a worker or a background activity has made no progress for 30 s */
 };
 

@@ -34,7 +34,7 @@ MESH_API mesh_bytes mesh_http_item(mesh_bytes value, const char *name);
 
 /* ---- Hooks ---- */
 
-enum { MESH_HOOK_HEADERS_MAX_BYTES = 8192 /* of a reply: its names and values, and four more for each header */ };
+enum { MESH_HOOK_HEADERS_MAX_BYTES = 8192 /* limit on a reply's header names and values, plus 4 bytes per header */ };
 
 /* A request to a hook. Nothing in it is decoded, except for the chunks of the body. */
 typedef struct mesh_hook_request {
@@ -87,10 +87,11 @@ typedef struct mesh_hook_outcome {
      * MESH_ENOMATCH (the reply is neither a refusal nor that of a hook with a status of 200 to 599),
      * MESH_EBADHEADER (a name is no token, a value has a control character other than a tab, or they are too large). */
     int error;
-    int status; /* 0 after an error */
+    int status; /* the HTTP status; 0 after an error */
     mesh_term headers;
     mesh_bytes body;
-    mesh_term reason; /* of a refusal as in mesh/clients.h, which has no headers or body; otherwise its data is NULL */
+    /* The reason of a refusal as in mesh/clients.h, which has no headers or body; else data is NULL. */
+    mesh_term reason;
 } mesh_hook_outcome;
 
 /* Calls a process with a request, as mesh_call_async does. It copies the request, and ignores to->payload.

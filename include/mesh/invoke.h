@@ -14,7 +14,7 @@
 /* How one call of mesh_invoke_all has ended. */
 typedef struct mesh_invoke_outcome {
     int error;        /* as from mesh_invoke */
-    mesh_term reason; /* that of a refusal or an error (see mesh_result); otherwise nil */
+    mesh_term reason; /* the reason of a refusal or an error (see mesh_result); otherwise nil */
 } mesh_invoke_outcome;
 
 #pragma GCC system_header /* keeps the steps of the macros out of gcc's messages */
@@ -169,7 +169,7 @@ typedef struct mesh_form_ {
     size_t count_;
     mesh_invoke_outcome *outcomes_;
     mesh_queue *queue_;
-    void *context_; /* of the callback, or the completion's tag */
+    void *context_; /* the callback's context, or the completion's tag */
     void (*done_)(void);
     mesh_deliver_fn_ deliver_;
 } mesh_form_;

@@ -18,7 +18,7 @@ extern "C" {
 #endif
 
 #define MESH_JSON_MAX_BYTES (8u << 20)    /* maximum size of a document that is read */
-#define MESH_JSON_MAX_ELEMENTS (1u << 19) /* maximum number of its values and keys */
+#define MESH_JSON_MAX_ELEMENTS (1u << 19) /* maximum number of values and keys in a document that is read */
 #define MESH_JSON_MAX_DEPTH 128           /* maximum nesting of a document that is read or written */
 
 #define MESH_JSON_OMIT_NULL 1u /* a flag of mesh_to_json: leaves out the members of structs that would be null */

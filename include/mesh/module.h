@@ -153,7 +153,7 @@ typedef struct mesh_module {
      * neither logged, nor do they fail a strict test (docs/reference/hazards.md). Other names, such as "crash", only
      * excuse a warning in a strict test. Optional, and not copied. */
     const char *on_purpose;
-    uint32_t traits; /* private: of a C++ class or a typed actor */
+    uint32_t traits; /* private: flags that describe a C++ class or a typed actor */
 
     /* Runs as a handler when calls with deferred replies leave the process, once for all that leave together. reason:
      *
@@ -170,13 +170,13 @@ typedef struct mesh_module {
 
 /* The traits of a mesh_module. The numbers are part of the ABI. Internal. */
 enum {
-    MESH_MODULE_CLASS_ = 1,         /* it is a C++ class */
-    MESH_MODULE_HAS_STATE_ = 2,     /* which is neither typed nor empty */
-    MESH_MODULE_PLAIN_RESTORE_ = 4, /* whose restore only reads the fields */
-    MESH_MODULE_TYPED_ = 8,         /* it is a MESH_ACTOR of C */
-    MESH_MODULE_FRAMES_ = 16,       /* its handlers belong to the library, and also take a frame as their message */
-    MESH_MODULE_NO_INIT_ = 256,     /* it is a typed C++ class without init */
-    MESH_MODULE_DEFERS_ = 512       /* it is a typed C++ class that can defer a reply */
+    MESH_MODULE_CLASS_ = 1,         /* the module is a C++ class */
+    MESH_MODULE_HAS_STATE_ = 2,     /* the class is neither typed nor empty */
+    MESH_MODULE_PLAIN_RESTORE_ = 4, /* the class's restore only reads the fields */
+    MESH_MODULE_TYPED_ = 8,         /* the module is a MESH_ACTOR written in C */
+    MESH_MODULE_FRAMES_ = 16,       /* the handlers belong to the library, and also take a frame as their message */
+    MESH_MODULE_NO_INIT_ = 256,     /* the module is a typed C++ class without init */
+    MESH_MODULE_DEFERS_ = 512       /* the module is a typed C++ class that can defer a reply */
 };
 
 /* The `durable` of a typed actor that has not set it. No flag has this value, so any assignment is a setting.

@@ -89,7 +89,7 @@ typedef struct mesh_node_options {
     /* With crash_reports: called on another thread when the node has drained after a fatal signal, so that the program
      * can send its last replies. The program ends when it returns, or when the drain's time is up. May be NULL. */
     void (*crash_flush)(void *context);
-    void *crash_context; /* its argument */
+    void *crash_context; /* the argument of crash_flush */
     /* Maximum size of one process's snapshot in bytes; default 64 MiB, at most MESH_SNAPSHOT_MAX_BYTES. A durable step
      * that grows it further fails. Another process is then not passivated and makes no checkpoints, but is still saved
      * when it moves or the node stops. A saved snapshot is loaded whatever its size. */

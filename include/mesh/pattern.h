@@ -161,8 +161,8 @@ struct mesh_pattern {
     /* For the fast paths. Bit n of decisive and tags is about a term that first differs from code at offset n. */
     uint32_t signature; /* mesh_signature_ of the arguments that a match takes; 0 disables the fast path */
     uint64_t compared;  /* the bits to compare of the first word: all but the size of a map, which may be larger */
-    uint32_t decisive;  /* the term does not match */
-    uint16_t tags;      /* the term does not match, unless it has another encoding there */
+    uint32_t decisive;  /* if bit n is set, such a term does not match */
+    uint16_t tags;      /* if bit n is set, such a term does not match, unless it has another encoding there */
     uint16_t holes_at;  /* the offset in code from which there are only holes, or UINT16_MAX */
 };
 

@@ -43,7 +43,7 @@ extern "C" {
 #define MESH_PLUGIN_SYMBOL "mesh_plugin_entry"
 #define MESH_PLUGIN_ACTORS_SYMBOL                                                                                      \
     "mesh_plugin_actors" /* a function that returns the mesh_plugin of MESH_ACTOR in C++ */
-#define MESH_PLUGIN_ACTOR_PREFIX_ "mesh_plugin_actor_" /* of a pointer to the module of each MESH_ACTOR in C */
+#define MESH_PLUGIN_ACTOR_PREFIX_ "mesh_plugin_actor_" /* name prefix of the module pointer of each MESH_ACTOR in C */
 #define MESH_PLUGIN_MODULES_MAX 1024u                  /* maximum number of modules in one plugin */
 
 /* Marks an object file with an ELF note that has the owner "Mesh", MESH_PLUGIN_VERSION as its type, and no contents.
@@ -119,8 +119,8 @@ MESH_API int mesh_reload_files(mesh_node *node, uint32_t timeout_ms, size_t *cha
 /* A file that a node has loaded. Set size to sizeof(mesh_plugin_info). The texts are valid until the node stops. */
 typedef struct mesh_plugin_info {
     size_t size;
-    const char *path;  /* absolute */
-    const char *build; /* of the current version: its build id in hexadecimal, or a hash of its code */
+    const char *path;  /* the file's absolute path */
+    const char *build; /* the current version's build id in hexadecimal, or a hash of its code */
     /* The mangled name of a C++ static that all versions of the file share (STB_GNU_UNIQUE), or "". */
     const char *shared_symbol;
     uint64_t failed_reloads; /* calls of mesh_reload_files that failed while this file was unreadable or had changed */

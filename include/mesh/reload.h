@@ -48,7 +48,7 @@ typedef struct mesh_type_difference {
     const char *effect, *remedy; /* what would happen, and what to write */
     const char *text;            /* all of the above in one line */
     bool is_new;                 /* false: the running code has this difference too */
-    bool refuses;                /* the reload fails because of it */
+    bool refuses;                /* true if the reload fails because of this difference */
 } mesh_type_difference;
 
 /* How a reload treats such differences. Set size to sizeof(mesh_reload_options). */

@@ -46,7 +46,7 @@ typedef struct mesh_service_options {
     const char *bearer; /* the name of a secret to send as "Authorization: Bearer" */
     const char *basic;  /* the name of a secret, USER:PASSWORD, to send as "Authorization: Basic" */
     const mesh_service_header *headers;
-    size_t header_count;    /* at most 32 */
+    size_t header_count;    /* number of entries in headers, at most 32 */
     uint32_t max_transfers; /* requests that are open at once on this node, beyond which they wait; default 256 */
 
     /* PEM files for an https:// URL. */

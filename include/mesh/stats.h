@@ -45,7 +45,7 @@ typedef struct mesh_stats {
     uint64_t snapshot_bytes; /* bytes that in-memory snapshots currently occupy */
 
     /* Counters of saved messages: posts, returned posts, reminders and outcomes of fetches. */
-    uint64_t failed_attempts; /* handlers that failed on one */
+    uint64_t failed_attempts; /* handlers that failed on a saved message */
     uint64_t dead_letters;    /* reminders, returned posts and outcomes that were given up */
     uint64_t post_retries;    /* sends of a post that were not acknowledged */
 
@@ -69,9 +69,9 @@ typedef struct mesh_stats {
     uint64_t schema_refusals; /* accesses to saved data that were refused, because changed types would misread it */
 
     uint64_t fetch_attempts;    /* attempts of fetches that have ended */
-    uint64_t fetch_errors;      /* those without a response, with a status to retry, or a service's 401, 403 or 407 */
+    uint64_t fetch_errors;      /* attempts with no response, a status to retry, or a service's 401, 403 or 407 */
     uint64_t failed_fetches;    /* fetches whose last attempt was such an error */
-    uint64_t open_transfers;    /* of the whole node */
+    uint64_t open_transfers;    /* transfers that are open now, on the whole node */
     uint64_t waiting_transfers; /* attempts that wait because their service has max_transfers */
 
     uint64_t stuck_handlers; /* handlers and tasks that are stuck now; reported only for the whole node */
@@ -94,7 +94,7 @@ MESH_API int mesh_limit_read(mesh_node *node, size_t index, const char **name, u
 typedef struct mesh_discard {
     const char *kind;  /* a constant string: "state", "cast", "info" or "reply" */
     const char *cause; /* a constant string such as "crash"; docs/reference/stopping.md lists them */
-    bool is_loss;      /* whether the application has not asked for it, so that it is logged and alerted */
+    bool is_loss;      /* true if the application did not ask for the discard, which is then logged and alerted */
     uint64_t count;
 } mesh_discard;
 

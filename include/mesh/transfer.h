@@ -27,8 +27,8 @@ extern "C" {
 
 /* The import's policy for a process that the store already has, with other contents. */
 typedef enum mesh_existing {
-    MESH_EXISTING_REFUSE, /* end with MESH_EEXISTS */
-    MESH_EXISTING_KEEP,   /* leave it as it is */
+    MESH_EXISTING_REFUSE, /* end the import with MESH_EEXISTS */
+    MESH_EXISTING_KEEP,   /* leave the stored process as it is */
     /* Replace it, and delete the rows that the records lack. Only a higher count of its posts stays, because their
      * receivers would drop posts with lower numbers. */
     MESH_EXISTING_OVERWRITE,
@@ -39,8 +39,8 @@ typedef struct mesh_transfer_options {
     size_t size;
     const char *store;      /* a path or address, as for mesh_store_open; required */
     const char *capability; /* selects the processes of this capability; NULL: of any */
-    const char *module;     /* likewise */
-    mesh_bytes id;          /* likewise; data NULL: any */
+    const char *module;     /* selects the processes of this module; NULL: of any */
+    mesh_bytes id;          /* selects the processes with this id; data NULL: with any */
 
     /* For an import only: */
     mesh_existing existing;
@@ -55,14 +55,14 @@ typedef struct mesh_transfer_options {
 /* The progress of an export or import, which its callback may read. Set size to sizeof(mesh_transfer_result). */
 typedef struct mesh_transfer_result {
     size_t size;
-    uint64_t processes, records; /* that were selected */
+    uint64_t processes, records; /* the numbers of processes and records that were selected */
     bool nodes_connected;        /* export: nodes use the database, so it may have changed since */
 
     /* The processes that an import has finished: */
     uint64_t added, replaced;
-    uint64_t unchanged; /* the store had them with the same contents */
-    uint64_t kept;      /* by MESH_EXISTING_KEEP */
-    uint64_t line;      /* of the record that an import has refused; otherwise 0 */
+    uint64_t unchanged; /* processes that the store already had with the same contents */
+    uint64_t kept;      /* processes that MESH_EXISTING_KEEP has left as they were */
+    uint64_t line;      /* the line of the record that an import has refused; otherwise 0 */
 } mesh_transfer_result;
 
 /* Receives a record, which is valid during the call. An error ends the export, which returns it. */

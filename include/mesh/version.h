@@ -13,10 +13,10 @@ extern "C" {
 #define MESH_VERSION_MINOR 7
 #define MESH_VERSION_PATCH 0
 
-/* The same as one number for #if: release 1.2.3 would be 1002003. */
+/* The release as one number for #if: release 1.2.3 would be 1002003. */
 #define MESH_VERSION_NUMBER (MESH_VERSION_MAJOR * 1000000 + MESH_VERSION_MINOR * 1000 + MESH_VERSION_PATCH)
 
-/* The same as a string literal, "MAJOR.MINOR.PATCH". */
+/* The release as a string literal, "MAJOR.MINOR.PATCH". */
 #define MESH_VERSION_STRING MESH_VERSION_EXPAND_(MESH_VERSION_MAJOR, MESH_VERSION_MINOR, MESH_VERSION_PATCH)
 #define MESH_VERSION_EXPAND_(major, minor, patch) MESH_VERSION_QUOTE_(major, minor, patch)
 #define MESH_VERSION_QUOTE_(major, minor, patch) #major "." #minor "." #patch

@@ -342,7 +342,7 @@ template <class T> class actor : public detail::reference
         const value message = detail::message_as<T>(for_call(node_.get()), method, std::forward<Args>(args)...);
         const mesh_request sent = request(message);
         const mesh_bytes key = detail::bytes_of(key_);
-        using waiting = std::pair<F, std::uint32_t>; // with the head of the result
+        using waiting = std::pair<F, std::uint32_t>; // the callback, and the head of the result's frame
         const mesh_done_fn complete = [](void *context, int number, const mesh_result *outcome) noexcept {
             const std::unique_ptr<waiting> callback(static_cast<waiting *>(context));
             callback->first(result<detail::result_of<M>>(number, *outcome, callback->second));

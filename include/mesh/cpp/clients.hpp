@@ -13,8 +13,8 @@ namespace mesh
 // A client that has joined the process, or asks to. It owns its data. As a term it is %{id: id, subject: subject}, so
 // that sending it to other clients does not reveal its claims.
 struct client {
-    std::uint64_t id = 0; // of its join; 0 in a request
-    std::string subject;  // of its token; empty if it is anonymous
+    std::uint64_t id = 0; // identifies the client's join; 0 in a request
+    std::string subject;  // the subject of the client's token; empty if the client is anonymous
     kept_term claims;     // all claims of the token: a map with binary keys
 
     // Returns a claim, or nothing if it is missing or of another type.
@@ -127,7 +127,7 @@ std::optional<T> attached_to(mesh_process *self, std::uint64_t id,
     return read;
 }
 
-// A template, so that only programs that use it compile it.
+// This is a template so that only the programs that use it compile it.
 template <class Client> std::vector<Client> clients_of(mesh_process *self)
 {
     std::size_t count = 0;

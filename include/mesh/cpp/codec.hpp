@@ -501,7 +501,7 @@ template <class T, class As> struct codec_by {
     }
 };
 
-class method_message; // it converts itself to a value
+class method_message; // a method_message converts itself to a value
 
 // A term encoded from a C++ value, in a buffer that it owns. Handlers return it, and requests can carry it.
 class value : public buffer

@@ -298,7 +298,7 @@ template <class T, std::size_t N> constexpr bool is_number_array<array_view<T, N
 template <class T> int put_numbers(mesh_buf *buf, const T *at, std::size_t count) noexcept
 {
     const T *const end = at + count;
-    int error = mesh_buf_reserve(buf, count * (is_integer<T> ? 2 : 9)); // the least that they take
+    int error = mesh_buf_reserve(buf, count * (is_integer<T> ? 2 : 9)); // the minimum size of the elements
     while (error == MESH_OK && at != end) {
         const std::size_t room = (buf->cap - buf->len) / wire::longest_number;
         const T *const stop = at + std::min(room, static_cast<std::size_t>(end - at));
@@ -377,7 +377,7 @@ template <class List, class T> struct list_codec {
         constexpr bool is_set = is_detected<key_type_of, List>;
         std::uint32_t count = 0;
         mesh_reader members;
-        bool is_map = false; // the elements are its keys
+        bool is_map = false; // true if the term is a map whose keys are the elements
         if (const int error = mesh_read_list(r, &count)) {
             is_map = is_set && takes_elixir_values(how) &&
                      mesh_cpp_read_set(r, !is_from_client(how), &members, &count) == MESH_OK;

@@ -33,7 +33,7 @@ template <auto Value, bool Mutable = false, std::size_t Align = 1> struct member
 
 template <class... Members> struct members {
     static constexpr std::size_t count = sizeof...(Members);
-    const char *type_name; // without its namespace
+    const char *type_name; // the name of the type, without its namespace
     const char *names[count + 1];
 };
 

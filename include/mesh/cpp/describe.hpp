@@ -71,7 +71,7 @@ constexpr detailed_shape shape_with(mesh_shape_kind kind, std::size_t count = 0,
 
 // ---- Types, by the base class of their codec ----
 
-// Only a multiset's insert cannot fail.
+// Detects a set with unique elements, whose insert reports success. A multiset's insert cannot fail.
 template <class Set>
 using inserted_of = decltype(std::declval<Set &>().insert(std::declval<key_type_of<Set>>()).second);
 

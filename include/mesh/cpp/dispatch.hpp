@@ -69,11 +69,11 @@ struct invocation {
     process &self;
     from &call; // empty unless the message is a call
     mesh_reader r;
-    std::uint32_t count = 0; // of arguments
+    std::uint32_t count = 0; // the number of arguments
     bool is_list = false;
-    bool is_public = false;     // the caller is a live client: public.hpp
+    bool is_public = false;     // true if the caller is a live client; see public.hpp
     bool is_trial = false;      // the arguments are only read, and there is no object
-    const term *news = nullptr; // of a fetch, which replaces the first argument: fetch.hpp
+    const term *news = nullptr; // a fetch's message, which replaces the first argument; see fetch.hpp
     reading how;
 };
 
@@ -125,7 +125,7 @@ template <class A> [[gnu::cold]] int read_news(invocation &in, A &out)
         return event_reader<A>::value(in, out);
     }
     return (void)r, (void)data,
-           mesh_cpp_describe(why_of(&in.how), in.is_trial ? MESH_ENOMATCH : MESH_EINVAL, // which crashes
+           mesh_cpp_describe(why_of(&in.how), in.is_trial ? MESH_ENOMATCH : MESH_EINVAL, // MESH_EINVAL crashes
                              "the method cannot take this result of a fetch");
 }
 
@@ -259,7 +259,7 @@ template <class... P> constexpr std::index_sequence_for<P...> indexes_of(paramet
     return {};
 }
 
-// Constant: a const method cannot change what is saved.
+// Constant is true if a const method of T cannot change the saved state.
 template <class T, auto Method, bool Constant> int serve(void *object, invocation &in)
 {
     static_assert(std::is_member_function_pointer_v<decltype(Method)>, "MESH_METHODS lists non-static methods");
@@ -347,7 +347,7 @@ template <class T, auto Method, bool ReadOnly, class... P, std::size_t... I>
     }
 }
 
-// `serve` has the assertions.
+// Invokes a method with the arguments in a frame. The static assertions about the method are in `serve`.
 template <class T, auto Method, bool Constant>
 int take(void *object, const std::uint8_t *frame, mesh_from *owed, mesh_process *raw)
 {
@@ -372,7 +372,7 @@ int take(void *object, const std::uint8_t *frame, mesh_from *owed, mesh_process 
 struct dispatcher {
     const method *methods;
     std::size_t count;
-    std::uint32_t *numbers; // of the methods' types, for frame_number; one more than `count`
+    std::uint32_t *numbers; // the numbers of the methods' types, for frame_number; has count + 1 entries
     std::uint8_t *hints;    // for each number modulo hint_count, the place of a method that may have it
     static constexpr std::size_t hint_count = 256;
 

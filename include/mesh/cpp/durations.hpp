@@ -118,7 +118,7 @@ inline bool may_be_elixir_time(const mesh_reader *r, const reading *how) noexcep
     return wire::begins(r, wire::map, 1) && takes_elixir_values(how);
 }
 
-// Reads such a struct, as the time since 1970 if is_point is true.
+// Reads a struct of Elixir's calendar, as the time since 1970 if is_point is true.
 template <class Duration>
 [[gnu::cold, gnu::noinline]] int read_elixir_time(mesh_reader *r, bool is_point, Duration &out, reading *how) noexcept
 {

@@ -29,7 +29,7 @@ struct response {
     http::headers headers;
     std::string body;   // empty if it was delivered as a stream
     std::string error;  // such as "timeout" or "unknown": docs/reference/fetches.md
-    std::string detail; // for people: the error, or why a stream is not complete
+    std::string detail; // a readable description of the error, or of why a stream is not complete
     std::uint32_t attempts = 0;
 
     bool ok() const noexcept
@@ -74,7 +74,7 @@ class attempt
         return *this;
     }
 
-    std::uint32_t number = 0; // from 1
+    std::uint32_t number = 0; // the number of the attempt, starting at 1
     std::string key;          // the Idempotency-Key, which is the same in every attempt
     std::string method, url, body;
 
@@ -252,7 +252,7 @@ template <> struct codec<http::attempt> {
     }
 };
 
-// The method of on_attempt.
+// The option that on_attempt returns. Its message invokes the given method.
 struct attempt_option {
     value message;
 };
@@ -338,7 +338,7 @@ struct fetch_call {
         }
     }
 
-    // A NUL would end a text early, and so change the request.
+    // Returns the text as a C string. Throws if it contains a NUL, which would end it early and change the request.
     static const char *text_of(const std::string &text, int error)
     {
         check(text.find('\0') == std::string::npos ? MESH_OK : error, "the request of a fetch has a NUL");

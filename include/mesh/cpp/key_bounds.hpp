@@ -32,7 +32,7 @@ using sought = std::conditional_t<is_key_number<K> || is_key_time<K> || is_key_t
 
 // Where a value lies among the values of T.
 template <class T> struct nearest {
-    T key;        // no other lies between it and the value
+    T key;        // a value of T such that no other lies between it and the given value
     int side = 0; // the sign of value - key
     // The key that a lookup uses, if any. Apart from an equal one, that is the key under which `put` saves a rounded
     // float, or an unsigned hash in a signed key of its size.
@@ -105,7 +105,7 @@ template <class K> struct place<K, false> {
     place(K key = K()) : at{key}
     {
     }
-    // By value, because a static constant may have no address.
+    // The argument is passed by value, because a static constant may have no address.
     template <class B, std::enable_if_t<is_plain_bound<B> && std::is_convertible_v<B, K>, int> = 0>
     place(B bound) : at(locate(bound))
     {

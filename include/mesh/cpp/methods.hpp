@@ -233,7 +233,7 @@ template <class M, class... Members> std::size_t find_method([[maybe_unused]] M 
     return at;
 }
 
-// Not a mesh::error, of which the reason of a crash has only the code.
+// The exception is not a mesh::error, because a crash reason would contain only that error's code.
 [[noreturn, gnu::cold, gnu::noinline]] inline void throw_unlisted()
 {
     throw std::invalid_argument("the method is not listed in MESH_METHODS");
@@ -313,8 +313,8 @@ template <class P, class A> bool put_frame_argument([[maybe_unused]] mesh_buf *b
 
 // The choice between a frame and a term.
 struct framing {
-    std::uint8_t tag;      // of the frame; 0 for a term
-    const mesh_node *node; // whose limits a frame must fit; null if they are checked later
+    std::uint8_t tag;      // the frame's tag; 0 for a term
+    const mesh_node *node; // the node whose limits a frame must fit; null if they are checked later
 };
 
 template <class T, class R, class... P, class... A>

@@ -113,7 +113,7 @@ inline int crash_unknown(mesh_process *self) noexcept
         return mesh_cpp_crash(self, "unreadable", nullptr, e.problem());
     } catch (const bad_json &e) {
         mesh_cpp_crash(self, "bad_json", nullptr, e.problem());
-        return MESH_EBADJSON; // by which the library knows that a client's value may be the cause
+        return MESH_EBADJSON; // this code tells the library that a client's value may be the cause
     } catch (const large_join_data &) {
         mesh_cpp_crash(self, nullptr, &(reason = mesh_constant(":join_data_too_large")), nullptr);
         return MESH_ETOOBIG;

@@ -27,7 +27,7 @@ enum class audience : std::uint8_t { internal, clients, requesters };
 
 struct public_method {
     audience open_to;
-    std::uint8_t arity; // without the client
+    std::uint8_t arity; // the number of parameters, not counting the client
     const mesh_shape *type;
 };
 
@@ -50,7 +50,7 @@ constexpr public_method public_method_of(parameters<First, More...>, const mesh_
 
 template <class M> constexpr audience audience_of = public_method_of(typename shape<M>::arguments()).open_to;
 
-// In the order of the class's dispatch_table.
+// The public_method entries of a class, in the order of its dispatch_table.
 template <class List> struct MESH_HIDDEN_ public_table;
 template <class... Members> struct MESH_HIDDEN_ public_table<members<Members...>> {
     static constexpr bool is_empty = ((audience_of<decltype(Members::value)> == audience::internal) && ...);
@@ -192,14 +192,14 @@ template <class... Members> constexpr std::size_t place_of_hook(members<Members.
     return at;
 }
 
-// The library writes a pair and an atom that begins with $.
+// Returns whether a message calls a hook. The library writes such a call as a pair with an atom that begins with $.
 inline bool is_hook_call(term message) noexcept
 {
     mesh_hook_request ignored;
     return message.len > 16 && message.data[4] == '$' && mesh_hook_read(message, &ignored) == MESH_OK;
 }
 
-// The whole message is the method's argument.
+// Invokes the method of a hook, with the whole message as its argument.
 [[gnu::noinline]] inline void dispatch_hook(const dispatcher &all, std::size_t at, void *object, process &self,
                                             from &call, term message)
 {

@@ -41,9 +41,9 @@ namespace detail
 enum class source {
     message, // an unknown field is a mismatch
     lenient, // an unknown field is skipped
-    reply,   // the same beside a known field, so that a newer version may return more; nil may stand for a default
+    reply,   // like lenient beside a known field, so that a newer version may return more; nil may stand for a default
     saved,   // an unknown field is a mismatch, and so is a float that would be rounded
-    final,   // the same, for a state that may be saved again just as it was read
+    final,   // like saved, for a state that may be saved again just as it was read
     client,  // a message that may come from JSON, whose [] is no keyword list and whose objects are no sets
     probe,   // a message without the values of Elixir, for rest::holds
 };

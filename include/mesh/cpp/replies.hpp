@@ -15,7 +15,7 @@ namespace mesh
 namespace detail
 {
 
-// In the place of an HTTP status.
+// Special values that are passed in place of an HTTP status.
 constexpr int no_status = 0, accepts = MESH_CPP_ACCEPTS;
 
 // The exception that mesh::refuse throws. It is no std::exception, so that handlers for those let it pass.
@@ -208,7 +208,7 @@ template <class R> class deferred
 
     from call_;
     bool is_public_ = false; // the caller is a live client
-    std::uint32_t head_ = 0; // of the call's frame, if it was one
+    std::uint32_t head_ = 0; // the head of the call's frame, if the call was a frame
 };
 
 namespace detail

@@ -75,7 +75,7 @@ constexpr const char *last_argument(const char *text) noexcept
     return text + (text[1] == ' ' ? 2 : 1);
 }
 
-// FNV-1a of a name such as base::id.
+// Returns the FNV-1a hash of a name such as base::id.
 constexpr std::uint64_t hash_of_name(const char *name, bool with_qualifiers = false) noexcept
 {
     constexpr std::uint64_t basis = 0xcbf29ce484222325, prime = 0x100000001b3;
@@ -129,7 +129,7 @@ struct MESH_HIDDEN_ saved_names<T, Declared, std::index_sequence<I...>> {
                                                             nullptr};
 };
 
-// A member that is merely listed twice does no harm.
+// Returns whether the saved names are distinct. A member that is merely listed twice does not count as a clash.
 constexpr bool are_distinct(const char *const *saved, const char *const *declared) noexcept
 {
     for (std::size_t i = 0; saved[i] != nullptr; i++)

@@ -154,7 +154,7 @@ template <class K, class V> class selection
     template <class, class> friend class table;
     template <class> friend class log;
 
-    // A template, so that the key in erase({0}) is not taken for a null name.
+    // This is a template so that the key in erase({0}) is not taken for a null name.
     template <class Char> explicit selection(const Char *name) noexcept : name_(name)
     {
     }

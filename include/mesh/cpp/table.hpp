@@ -114,11 +114,11 @@ template <class Table, class K, class V> class table_reads
 
 } // namespace detail
 
-// An ordered map that is saved by the row.
+// An ordered map whose rows are saved individually.
 template <class K, class V> class table : public detail::table_reads<table<K, V>, K, V>
 {
   public:
-    // name: not copied, so usually a literal.
+    // The name is not copied, so it is usually a literal.
     constexpr explicit table(const char *name) noexcept : detail::table_reads<table, K, V>(name)
     {
     }

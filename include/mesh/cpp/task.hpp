@@ -126,7 +126,7 @@ template <class R> class task
         virtual void run() noexcept = 0;
         detail::outcome<R> outcome;
         mesh_node *node = nullptr;
-        std::atomic<bool> is_shared{false}; // by the handle and the running task
+        std::atomic<bool> is_shared{false}; // true while both the handle and the running task refer to this object
     };
     // The owner that lets go last deletes the state. The two exchanges order the other's accesses before that.
     struct release {

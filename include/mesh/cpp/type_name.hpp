@@ -93,7 +93,7 @@ struct name_writer {
         put(at != start ? type : "");
         return at != start;
     }
-    // A number loses its suffix.
+    // Writes the next word of a name. A number is written without its suffix.
     constexpr bool put_word(const char *&at) noexcept
     {
         const char *const start = at;

@@ -93,7 +93,7 @@ inline auto reminder_attempts(std::uint32_t attempts, detail::saturating_ms firs
 
 // A post that could not be delivered; see mesh_post. The views are valid until the handler returns.
 struct returned_post {
-    atom reason; // such as crashed
+    atom reason; // the reason as an atom, such as crashed
     std::string_view capability, module, id;
     term message;
 

@@ -85,7 +85,7 @@ inline std::uint8_t *append(mesh_buf *buf, std::uint8_t tag, std::size_t size) n
 
 constexpr std::ptrdiff_t longest_number = 11; // a store may overwrite that many bytes
 
-constexpr std::uint64_t float_exponent = std::uint64_t{0x7ff} << 52; // all set: NaN or an infinity
+constexpr std::uint64_t float_exponent = std::uint64_t{0x7ff} << 52; // if all are set, the float is NaN or an infinity
 
 // Unlike std::isfinite, this also works with -ffast-math.
 inline bool is_finite(double number) noexcept

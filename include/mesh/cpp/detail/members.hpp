@@ -176,7 +176,7 @@ template <class T> [[gnu::cold]] MESH_HIDDEN_ bool list_members(mesh_field *rows
                             listed_unsaved<T>());
 }
 
-// The same for a class without MESH_FIELDS.
+// Lists the members of a class without MESH_FIELDS.
 template <class T> [[gnu::cold]] MESH_HIDDEN_ bool list_unsaved_members(mesh_field *rows) noexcept
 {
     return write_members<T>(qualified_name<T>::value.text, rows, members<>{}, listed_tables<T>(), listed_unsaved<T>());
