@@ -28,7 +28,7 @@ struct hot_ids {
     /* The ids with the most messages. It omits those that have under a thousandth of the messages, or too few samples
      * to tell. */
     struct hot_id_list most_called;
-    /* The ids with the highest mean duration. It omits those with only one sample that is under 100 ms, which a pause
+    /* The ids with the highest mean duration. It omits those whose only sample is under 100 ms, which a pause
      * of the thread can explain. */
     struct hot_id_list slowest;
 };

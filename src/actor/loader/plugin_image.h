@@ -59,7 +59,7 @@ int plugin_image_open(const char *path, const char *name, const struct module_fi
 /* Notes that a node has registered the modules of an image. */
 void plugin_image_accept(struct plugin_image *image);
 
-/* Unloads an image, unless a node has accepted it. */
+/* Unloads an image, or retires it if it was loaded from a copy. Does nothing if a node has accepted the image. */
 void plugin_image_discard(struct plugin_image *image);
 
 /* Frees the descriptor and the debug information of a replaced image, unless a report is reading symbols. */

@@ -27,7 +27,7 @@ static void otlp_append(struct otlp_writer *w, const void *data, size_t len)
         w->rc = mesh_buf_append(w->out, data, len);
 }
 
-/* ---- What a span says, for both encodings ---- */
+/* ---- The content of a span, for both encodings ---- */
 
 enum { OTLP_KIND_SERVER = 2, OTLP_KIND_CLIENT = 3, OTLP_KIND_CONSUMER = 5 };
 

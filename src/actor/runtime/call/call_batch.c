@@ -139,8 +139,8 @@ ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
         call_batch_stamp(w);
         if (s->threshold != 0 && !call_batch_begin(w))
             return;
-        /* A single call has waited for no other, so only its start time and deadline must be set. */
     } else if (s->untimed > 0) {
+        /* A single call has waited for no other, so only its start time and deadline must be set. */
         s->untimed = 0;
         call_batch_set_times(w, c, worker_clock(w));
     }

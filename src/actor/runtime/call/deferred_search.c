@@ -43,8 +43,8 @@ uint64_t deferred_expiry_ns(const struct message *m)
 void deferred_schedule_check(struct worker *w, struct actor *a, uint64_t at_ns)
 {
     struct deferred_notes *notes = a->relations->notes;
+    /* A module with handle_leaving polls, because nothing wakes a process whose caller has left. */
     if (actor_module(a)->declared.handle_leaving != NULL && actor_has_deferred(a))
-        /* Poll, because nothing wakes a process whose caller has left. */
         at_ns = min_u64(at_ns, w->now_ns + DEFERRED_POLL_NS);
     if (at_ns == UINT64_MAX)
         return;

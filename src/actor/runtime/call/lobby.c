@@ -197,8 +197,7 @@ static int lobby_push_cast(struct worker *w, struct actor *a, struct message *of
     cast->charged_bytes = offer->charged_bytes;
     if (offer->body.block != NULL)
         cast->body = offer->body;
-    else
-        /* This cannot fail for a short body. */
+    else /* the body is short, so copying it cannot fail */
         (void)payload_set(&cast->body, cast->inline_body, payload_value(&offer->body));
     offer->body = offer->init_arg = (struct payload){0};
     offer->charged_bytes = 0;

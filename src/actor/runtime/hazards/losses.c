@@ -128,7 +128,7 @@ void losses_check_end(struct coroutine *c, const struct process_ending *e)
     else if (losses_has_plain_restore(a) && losses_count_timers(c) > 0)
         hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("method", mesh_str(a->relations->own_timers[0]->method)),
                          occasion);
-    /* Live clients join again, and a join may subscribe anew. */
+    /* A process with live clients is exempt, because they join again, and a join may subscribe anew. */
     else if (losses_has_plain_restore(a) && actor_is_member(a) && !actor_has_clients(a))
         hazard_report_in(c, HAZARD_NOT_RENEWED, log_name("cause", mesh_str(occasion)), "a topic or a group");
 }

@@ -25,7 +25,8 @@ struct signal {
     };
     bool by_link;
     bool is_accepted; /* CAST, INFO: the sender can no longer be told of a refusal (backlog.h) */
-    /* INFO: the signal matters only while its sender's monitor lasts, so it does not count as lost if its node is. */
+    /* INFO: the signal matters only while its sender's monitor lasts, so dropping it when the receiver's node is lost
+     * does not count as a loss. */
     bool is_monitored;
     struct block *who; /* DOWN, EXIT: the encoded pid, if `from` cannot identify it; or NULL. Borrowed */
     void *context;     /* the struct wait_group of a request to end the process; for a call, the argument of `done` */

@@ -33,12 +33,11 @@ static bool failure_ends_chain(const struct message *m)
     return m != NULL && m->kind == MESSAGE_INFO && m->from_timer && m->is_chained;
 }
 
-/* Whether a failure of a durable process must end its activation, which loses nothing that is saved. That is so in
- * three cases.
- *
- * First, the runtime's own work has failed. No handler has run, so no message is to blame. Second, a merge has failed.
- * Undoing it would restore the state that has lost. Third, a timer that init or restore has set without a delay has
- * failed. The undo would run restore, and so repeat the timer without end. */
+/* Whether a failure of a durable process must end its activation, which loses nothing that is saved. That is so if:
+ * - The runtime's own work has failed. No handler has run, so no message is to blame.
+ * - A merge has failed. Undoing it would restore the state that has lost.
+ * - A timer has failed that init or restore has set without a delay. The undo would run restore, and so repeat the
+ *   timer without end. */
 static bool failure_needs_new_activation(const struct coroutine *c, const struct message *m)
 {
     return c->self.requests.access == ACCESS_NONE || (m != NULL && m->kind == MESSAGE_CONFLICT) ||
@@ -86,8 +85,8 @@ static bool failure_may_restore(const struct coroutine *c)
 
 /* A chain of timers that init or restore has begun must go on, so its timer is repeated. restore runs too, and may
  * replace that timer, unless running it would drop deferred replies or fail again at once. For any other chain, and for
- * a timer whose step was partly saved, only restore knows whether to go on. If restore does not run, such a timer is
- * repeated only if its undone step has set it again, since its handler may have had effects. */
+ * a timer whose step was partly saved, only restore knows whether to go on. If restore does not run, the timer of
+ * another chain is repeated only if its undone step has set it again, since its handler may have had effects. */
 bool failure_resumes_timers(struct coroutine *c, const struct message *m, const uint64_t *next_ms)
 {
     struct actor *a = c->self.actor;
@@ -97,8 +96,8 @@ bool failure_resumes_timers(struct coroutine *c, const struct message *m, const 
     const bool has_saved_part = c->step != NULL && (c->step->has_committed || c->step->is_split);
     const bool is_left_to_restore = restores && (!m->is_of_start || (has_saved_part && next_ms == NULL));
     const uint64_t delay_ms = m->is_of_start || next_ms == NULL ? m->delay_ms : *next_ms;
+    /* If the timer cannot be repeated, ties_repeat_timer counts that as reaching the limit on timers. */
     if (!is_left_to_restore && (m->is_of_start || next_ms != NULL))
-        /* A failure is counted as a limit that was reached. */
         (void)ties_repeat_timer(c, m, delay_ms > 0 ? delay_ms : FAILURE_RETRY_MS);
     return restores;
 }

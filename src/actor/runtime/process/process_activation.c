@@ -582,8 +582,8 @@ struct process_ending process_note_failed_start(struct coroutine *c, struct mess
             e.reason = process_atom_term(signal, space);
         tracing_fail(c, rc, (mesh_term){0});
     }
+    /* The reason :shutdown crashes no process that init or restore has linked to. */
     if (rc == MESH_EINIT && (c->self.requests.notes & NOTED_FAILURE) != 0 && ending_excuses(c, c->refused))
-        /* This reason crashes no process that init or restore has linked to. */
         e.reason = process_atom_term("shutdown", space);
     else if (e.cause == ENDING_FAILED_START) /* the cause may be temporary, or lie in m's init_arg */
         e.keeps_queue = failure_is_isolated(a) && !process_backs_off(c->self.runtime, c->worker, a);

@@ -30,7 +30,7 @@ enum {
     OVERRUN_HOLD_MAX_NS = 250000000,
 };
 
-/* What the watchdog knows about the handler that a thread runs. */
+/* The watchdog's record of the handler that a thread runs. */
 struct overrun {
     uint64_t seen_cpu_ns; /* the thread's CPU time when the measurement began; 0 if the node was not shared */
     struct usage *usage;  /* the account of the handler's capability while the handler overruns, or NULL */

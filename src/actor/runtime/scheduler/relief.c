@@ -78,9 +78,9 @@ bool relief_spares(struct runtime *rt, struct actor *a, const struct wait_group 
     if (group == NULL || group->context != r)
         return false;
     const bool is_related = own != NULL && own->links.count + own->watchers.count + own->watching.count > 0;
+    /* The mailbox is checked last, because a fired timer enters it before the timer releases its pid. */
     if (!is_related && relief_is_candidate(rt, a) && class_evicts_for_memory(a->class, actor_module(a)) &&
         !state_pins_has(rt, actor_module_state(a)))
-        /* Checked last, because a fired timer enters the mailbox before it releases its pid. */
         return process_has_messages(a);
     atomic_fetch_add_explicit(&r->spared, 1, memory_order_relaxed);
     return true;

@@ -32,10 +32,9 @@ struct scratch {
 
     struct scanned_rows rows;
 
-    /* Set only with guard_states, or for a state with unsaved strings or lists (typed_state_begin). */
-    /* The state's block when the callback began; also used to detect an overrun of the state. */
-    const struct kept_block *block;
-    mesh_bytes argument; /* the term that was passed to the callback */
+    /* These fields are set only with guard_states, or for a state with unsaved strings or lists (typed_state_begin). */
+    const struct kept_block *block; /* the state's block when the callback began; also detects an overrun of it */
+    mesh_bytes argument;            /* the term that was passed to the callback */
     bool tracks_views;
     uint32_t view_count;
     struct pointers_view *views;
