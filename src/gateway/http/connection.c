@@ -29,11 +29,11 @@ struct connection {
     struct stream *stream;
     struct http_request *request;             /* NULL while idle or lingering */
     void *exchange;                           /* NULL until the head is complete */
-    const struct connection_service *service; /* of the exchange */
+    const struct connection_service *service; /* the service that handles the exchange */
     uint8_t *unread;                          /* pipelined input */
     size_t unread_at, unread_len;
-    size_t received;                /* since the last head */
-    uint64_t since_ms;              /* start of the phase */
+    size_t received;                /* the bytes read since the last request head */
+    uint64_t since_ms;              /* the time at which the current phase began */
     connection_upgrade_fn upgraded; /* NULL unless the response is 101 */
     void *upgrade_context;
     struct eviction_entry entry;
@@ -220,7 +220,7 @@ static const char *connection_reason(unsigned status)
     return "";
 }
 
-/* strftime would use the program's locale. */
+/* Returns the current time for the Date header. It avoids strftime, which would use the program's locale. */
 static const char *connection_date(void)
 {
     static const char days[][4] = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
@@ -340,7 +340,9 @@ void connection_watch(struct connection *c)
         stream_watch(c->stream, connection_on_hangup);
 }
 
-/* A connection over the limit must free its slot, and a client that asked for the close sends nothing more. */
+/* Ends a connection after its last response. It lingers, unless the whole request has been read and either the
+ * connection is over the limit, and must free its slot, or the client has asked for the close, and so sends nothing
+ * more. */
 static void connection_finish(struct connection *c)
 {
     const bool is_quiet = c->complete && c->unread == NULL && (c->over_limit || !c->request->keep_alive);
@@ -386,12 +388,13 @@ static void connection_parse_unread(struct connection *c)
     c->unread = NULL;
 }
 
-/* The stream is NULL if it is closed. */
+/* Frees a connection. `stream` is NULL if the stream is closed. */
 static void connection_free(struct connection *c, struct stream *stream)
 {
     const mesh_bytes unread =
         c->unread != NULL ? (mesh_bytes){c->unread + c->unread_at, c->unread_len - c->unread_at} : mesh_str("");
-    eviction_remove(&c->all->eviction, &c->entry, &c->all->count); /* first, since an eviction uses the exchange */
+    /* The connection leaves the eviction queues first, since an eviction uses the exchange. */
+    eviction_remove(&c->all->eviction, &c->entry, &c->all->count);
     connection_end_request(c);
     if (c->upgraded != NULL)
         c->upgraded(c->upgrade_context, stream, unread);
@@ -411,7 +414,7 @@ static void connection_postpone(struct connection *c)
 static void connection_on_sent(void *context)
 {
     struct connection *c = context;
-    if (c->phase != CONNECTION_SENDING) /* 100 Continue */
+    if (c->phase != CONNECTION_SENDING) /* the output was only a 100 Continue */
         return;
     if (c->upgraded != NULL) {
         connection_free(c, c->stream);
@@ -441,14 +444,15 @@ static void connection_on_woken(void *context)
         connection_parse_unread(c);
         return;
     }
-    connection_classify(c); /* it may have hung up */
+    connection_classify(c); /* the client may have hung up while the request was held */
     if (c->entry.is_evicted)
         stream_close(c->stream);
     else
         connection_run(c, NULL);
 }
 
-/* A new connection has slow_ms to begin its first request, and a response gets it anew while the client receives. */
+/* Enforces the timeouts of a connection. A new connection has slow_ms to begin its first request. For a response,
+ * slow_ms starts again as long as the client keeps receiving. */
 static void connection_on_sweep(void *context)
 {
     struct connection *c = context;

@@ -14,8 +14,10 @@
 #include "gateway/http/stream.h"
 
 enum {
-    CONNECTION_MAX_BODY_BYTES = 8 << 20,    /* read with their framing, also for a rejected request */
-    CONNECTION_MAX_LINGER_BYTES = 16 << 20, /* read since the last head, before a close without waiting */
+    /* The most that is read of a body and its framing, even if it is rejected. */
+    CONNECTION_MAX_BODY_BYTES = 8 << 20,
+    /* A lingering connection closes without waiting once it has read this many bytes since the last request head. */
+    CONNECTION_MAX_LINGER_BYTES = 16 << 20,
     CONNECTION_LINGER_MS = 2000,
     CONNECTION_ONE_PART_BYTES = 2048, /* a response up to this size is copied: one part is cheaper to send than two */
     RESPONSE_MAX_HEADERS_BYTES = 8448,
@@ -39,8 +41,9 @@ struct connection_service {
     void (*run)(void *exchange, const struct http_request_fault *fault);
     void (*end)(void *exchange); /* the response is sent, or the connection is closed */
 
-    /* Only for connection_watch. hung_up reports that the client may have gone, and returns true if its tenant has
-     * many requests. `abandon` may follow, on any thread: it causes connection_wake at once, and takes no lock. */
+    /* These two callbacks are used only after connection_watch. hung_up reports that the client may have gone, and
+     * returns true if its tenant has many requests. `abandon` may follow, on any thread: it causes connection_wake at
+     * once, and takes no lock. */
     bool (*hung_up)(void *exchange);
     void (*abandon)(void *exchange);
 };
@@ -57,14 +60,15 @@ enum connection_reuse {
 /* The connections of one listener. The atomics are relaxed, since they publish no other data. */
 struct connections {
     const struct connection_service *service;
-    connection_hooks_fn hooks; /* may be NULL; otherwise requests keep their heads */
+    /* Finds the hook of a request; may be NULL. If it is set, requests keep their raw heads. */
+    connection_hooks_fn hooks;
     void *context;
-    uint32_t idle_s;                /* the longest time between requests */
+    uint32_t idle_s;                /* the longest time that a connection may be idle between requests */
     uint32_t slow_ms;               /* the longest time to receive a request, or to send a response */
     void (*on_slow)(void *context); /* called when slow_ms ends a connection; may be NULL */
     _Atomic(enum connection_reuse) reuse;
     atomic_size_t count; /* incremented by the caller of connection_start */
-    bool evicts;         /* the clients are not trusted */
+    bool evicts;         /* whether a full port evicts connections, because its clients are not trusted */
     struct eviction eviction;
 };
 

@@ -38,23 +38,24 @@ enum eviction_class {
     EVICTION_CLASSES
 };
 
-/* The part of one connection. Set `stream`, and zero the rest. */
+/* The eviction state of one connection. Set `stream`, and zero the rest. */
 struct eviction_entry {
     struct stream *stream;
 
-    /* Guarded by the lock. The owner may read the first two without it, and is_evicted while the entry is exempt. */
+    /* The lock guards the fields below. The stream's owner may read `class` and `subject` without it, and is_evicted
+     * while the entry is exempt. */
     enum eviction_class class;
-    struct share *subject; /* of its last valid token, or NULL */
+    struct share *subject; /* the subject of the connection's last valid token, or NULL */
     struct list link;
     uint64_t since_ms;
     bool is_evicted;
 };
 
 struct eviction {
-    pthread_mutex_t lock;                 /* a leaf */
-    struct list queues[EVICTION_CLASSES]; /* oldest first */
+    pthread_mutex_t lock;                 /* a leaf lock: no other lock is taken under it */
+    struct list queues[EVICTION_CLASSES]; /* the entries of each class, oldest first */
     size_t strangers, closing;
-    struct shares subjects; /* counts their connections */
+    struct shares subjects; /* the number of connections of each subject */
     void (*abandon)(struct eviction_entry *entry);
     _Atomic uint64_t evicted; /* a relaxed counter */
 };
@@ -64,10 +65,10 @@ struct eviction {
 void eviction_init(struct eviction *e, void (*abandon)(struct eviction_entry *entry));
 void eviction_fini(struct eviction *e);
 
-/* Moves a connection to the end of a queue, unless it is in that queue. On the thread that owns the stream. */
+/* Moves a connection to the end of a queue, unless it is in that queue. Only the stream's thread may call it. */
 void eviction_place(struct eviction *e, struct eviction_entry *entry, enum eviction_class class);
 
-/* Sets the subject of a connection, which EVICTION_IDLE requires. On the thread that owns the stream. */
+/* Sets the subject of a connection, which EVICTION_IDLE requires. Only the stream's thread may call it. */
 void eviction_identify(struct eviction *e, struct eviction_entry *entry, mesh_bytes subject);
 
 /* Removes a connection, before its socket is closed or passed on, and decrements *count. */

@@ -53,7 +53,7 @@ static void listener_on_retire(uv_async_t *handle)
     struct listener *listener = handle->data;
     if (listener->fd < 0)
         return;
-    acceptor_take(&listener->acceptor, SOMAXCONN); /* the close resets the connections that are still queued */
+    acceptor_take(&listener->acceptor, SOMAXCONN); /* closing would reset the connections that are still queued */
     acceptor_close(&listener->acceptor);
     listener->fd = -1;
     atomic_store_explicit(&listener->listening, 0, memory_order_release);

@@ -10,15 +10,16 @@
 typedef void (*listener_fn)(void *context, struct loop *loop, int fd);
 
 struct listener {
-    int fd; /* -1 once closed */
+    int fd; /* the listening socket, or -1 once it is closed */
     uint16_t port;
     struct loop *loop; /* NULL until listener_start */
     listener_fn accepted;
     void *context;
     struct acceptor acceptor;
     uv_async_t retire;
-    atomic_size_t listening; /* 1 or 0; its release store follows the last call of `accepted` */
-    atomic_int shortage;     /* relaxed; see listener_take_shortage */
+    /* 1 while listening, and then 0. The release store of 0 follows the last call of `accepted`. */
+    atomic_size_t listening;
+    atomic_int shortage; /* relaxed; see listener_take_shortage */
 };
 
 /* Binds and listens. On failure, returns false with errno set. */

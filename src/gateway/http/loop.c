@@ -8,7 +8,8 @@
 #include "base/util/os/os_thread.h"
 #include "gateway/http/stream.h"
 
-/* Doubling the loops halves their load, so the gap between the two shares prevents oscillation. */
+/* The thresholds of load for adding and removing loops. Doubling the loops halves their load, so the gap between the
+ * two percentages prevents oscillation. */
 enum { LOOPS_BUSY_PERCENT = 70, LOOPS_CALM_PERCENT = 50, LOOPS_SAMPLE_NS = 250000000 };
 
 void loop_post(struct loop *loop, struct loop_task *task)
@@ -40,7 +41,7 @@ static void loop_run_tasks(struct loop *loop)
 static void loop_on_wakeup(uv_async_t *handle)
 {
     struct loop *loop = handle->data;
-    stream_pass_input(loop); /* first, since the rest may pause streams */
+    stream_pass_input(loop); /* this comes first, since the later steps may pause streams */
     stream_take_inbox(loop);
     loop_run_tasks(loop);
     if (atomic_load(&loop->sweep) && atomic_exchange(&loop->sweep, false))
@@ -54,7 +55,7 @@ static void loop_on_turn_end(uv_check_t *handle)
     stream_flush_all(handle->data);
 }
 
-/* The loop may block before its next turn_end. */
+/* Runs the delayed task and sends its output at once, because the loop may block before its next turn_end. */
 static void loop_on_delay_end(uv_timer_t *handle)
 {
     struct loop_task *task = handle->data;
@@ -177,7 +178,7 @@ unsigned loops_wanted(unsigned used, unsigned max, uint64_t percent)
     return percent < (uint64_t)(used - 1) * LOOPS_CALM_PERCENT ? used - 1 : used;
 }
 
-/* CPU time is the measure, since more threads do not help one that waits for a core. */
+/* The load is measured in CPU time, since more threads would not help a loop that only waits for a core. */
 void loops_balance(struct loops *all)
 {
     const uint64_t now_ns = os_now_ns();

@@ -29,7 +29,7 @@ enum { RECYCLER_MAX = 128 };
  * per thread, and they are larger. A zeroed struct is empty. */
 struct recycler {
     size_t count;
-    void *first; /* each begins with a pointer to the next */
+    void *first; /* the first free allocation; each one begins with a pointer to the next */
 };
 
 /* Returns uninitialized memory. Aborts if there is none. */
@@ -74,27 +74,30 @@ struct loop {
     struct loops *all;
     pthread_t thread;
 
-    /* The loop's thread only. */
-    struct list streams, unswept; /* with and without a `sweep` callback */
+    /* Only the loop's thread uses the following fields. */
+    struct list streams, unswept; /* the streams with a `sweep` callback, and those without one */
     struct stream *unsent;
-    size_t queued_bytes; /* the memory of its blocks, and of their queues */
+    size_t queued_bytes; /* the memory that this loop's stream blocks and their queues take */
     struct recycler requests, exchanges;
     uint32_t accepted;
     bool closing;
-    struct stream *yielded;                /* newest first */
-    struct stream *readers, **readers_end; /* those whose data is in `input`, in this order */
+    struct stream *yielded;                /* the streams that have called stream_yield, newest first */
+    struct stream *readers, **readers_end; /* the streams whose data is in `input`, in the order of that data */
     size_t input_len;
     uint8_t input[2 * LOOP_READ_BYTES];
 
-    /* Written by any thread before it signals `wakeup`, so not on the cache lines of the fields above. */
-    _Atomic(struct stream *) inbox;    /* woken and arriving streams; release by the sender, acquire by the loop */
-    _Atomic(struct loop_task *) tasks; /* newest first; likewise */
-    atomic_bool sweep, stop;           /* sequentially consistent */
+    /* Any thread writes the following fields before it signals `wakeup`, so they are kept off the cache lines of the
+     * fields above. */
+
+    /* The streams that are woken or that move to this loop. The sender's release pairs with the loop's acquire. */
+    _Atomic(struct stream *) inbox;
+    _Atomic(struct loop_task *) tasks; /* the posted tasks, newest first; with the same memory orders as `inbox` */
+    atomic_bool sweep, stop;           /* requests to sweep the streams and to stop; sequentially consistent */
 };
 
 struct loops {
     struct loop *at[LOOPS_MAX];
-    atomic_uint used; /* the loops that get streams; its release store publishes at[] to stream_rest */
+    atomic_uint used; /* The number of loops that get streams. Its release store publishes at[] to stream_rest. */
     unsigned started, min, max;
     uint64_t sampled_ns, cpu_ns;
 };
@@ -103,8 +106,8 @@ struct loops {
  * remaining tasks. */
 void loop_post(struct loop *loop, struct loop_task *task);
 
-/* Runs a task after about a millisecond, in place of one that is delayed already, unless the loop ends first. The
- * loop's thread only. */
+/* Runs a task after about a millisecond, unless the loop ends first. It replaces any task that is already delayed. Only
+ * the loop's thread may call it. */
 void loop_delay(struct loop *loop, struct loop_task *task);
 
 /* Creates the first loop, whose handles the caller may add until loops_start. max_threads 0 selects the number of

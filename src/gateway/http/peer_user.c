@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 enum {
-    PEER_USER_LOOPBACK_INDEX = 1, /* in every network namespace */
+    PEER_USER_LOOPBACK_INDEX = 1, /* the index of the loopback interface, in every network namespace */
     PEER_USER_DEFAULT_UNMAPPED = 65534,
     PEER_USER_LINE_SIZE = 256,
 };
@@ -46,7 +46,8 @@ static uint8_t peer_user_read_end(int fd, bool is_remote, uint32_t address[4], u
     return (uint8_t)end.any.sa_family;
 }
 
-/* Naming the interface also finds a client that is bound to it. */
+/* Returns a query for a TCP socket. It names the loopback interface, so that it also finds a client that is bound to
+ * that interface. */
 static struct inet_diag_req_v2 peer_user_new_query(void)
 {
     return (struct inet_diag_req_v2){
@@ -56,7 +57,7 @@ static struct inet_diag_req_v2 peer_user_new_query(void)
 
 /* ---- sock_diag ---- */
 
-/* The kernel has queued its reply when send returns. */
+/* Sends a query and reads its reply. This does not wait, because the kernel has queued the reply when send returns. */
 static bool peer_user_ask(int diag_fd, const struct inet_diag_req_v2 *query, struct inet_diag_msg *found)
 {
     const struct {
@@ -77,7 +78,7 @@ static bool peer_user_ask(int diag_fd, const struct inet_diag_req_v2 *query, str
 }
 
 /* Returns a socket that only the kernel can write to, or -1. A kernel without the module for TCP claims that no socket
- * exists, so the first query is about one that does. */
+ * exists, so this function first asks about the listening socket, which does exist. */
 static int peer_user_open_diag(int listening_fd)
 {
     const struct sockaddr_nl kernel = {.nl_family = AF_NETLINK};
@@ -122,7 +123,8 @@ static bool peer_user_search_table(const char *table, const char *ends, struct i
     return at != NULL;
 }
 
-/* The client of an IPv4 connection may have an IPv6 socket with mapped addresses. ProcSubset=pid hides /proc/net. */
+/* Finds a socket in the tables of /proc. The client of an IPv4 connection may have an IPv6 socket with mapped
+ * addresses. Note that systemd's ProcSubset=pid hides /proc/net. */
 static bool peer_user_search(const struct inet_diag_req_v2 *query, struct inet_diag_msg *found)
 {
     char ends[PEER_USER_LINE_SIZE];

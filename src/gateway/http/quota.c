@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-enum { QUOTA_WHOLE = 2 /* halves */, QUOTA_MANY = 8 * QUOTA_WHOLE };
+enum { QUOTA_WHOLE = 2 /* the halves of a whole request */, QUOTA_MANY = 8 * QUOTA_WHOLE };
 
 void quota_init(struct quota *q, size_t requests, size_t reserve, size_t body_bytes)
 {

@@ -10,25 +10,27 @@
 #include "gateway/http/shares.h"
 
 struct quota {
-    pthread_mutex_t lock; /* a leaf; also guards the tickets */
+    pthread_mutex_t lock; /* a leaf lock, which also guards the tickets */
     struct shares requests, bodies;
 };
 
-/* What one request has taken. It starts as zero. */
+/* The parts of the quota that one request has taken. It starts zeroed. */
 struct quota_ticket {
     struct share *request, *body;
     size_t halves, body_bytes;
 };
 
-/* The reserve for bodies is as large as their capacity. */
+/* Initializes a quota. body_bytes is both the capacity for bodies and the size of their reserve. */
 void quota_init(struct quota *q, size_t requests, size_t reserve, size_t body_bytes);
 void quota_fini(struct quota *q);
 
-/* Count a request, and further bytes of its body. Return false if the tenant has used up its share. */
+/* quota_enter counts a request, and quota_add_body counts further bytes of its body. Both return false if the tenant
+ * has used up its share. */
 bool quota_enter(struct quota *q, struct quota_ticket *ticket, mesh_bytes tenant);
 bool quota_add_body(struct quota *q, struct quota_ticket *ticket, mesh_bytes tenant, size_t bytes);
 
-/* Makes a request count half, unless it has left. Returns true if its tenant has many others. May be repeated. */
+/* Makes a request count half, unless it has left the quota. Returns true if its tenant has many other requests. It may
+ * be called repeatedly. */
 bool quota_halve(struct quota *q, struct quota_ticket *ticket);
 
 /* Gives back all that a request has taken. May be repeated. */

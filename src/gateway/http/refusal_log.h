@@ -11,16 +11,17 @@ enum { REFUSAL_LOG_REASONS = 128, REFUSAL_LOG_TEXT_SIZE = 256, REFUSAL_LOG_QUIET
 
 /* Initialize the lock, and zero the rest. */
 struct refusal_log {
-    pthread_mutex_t lock; /* a leaf */
+    pthread_mutex_t lock; /* a leaf lock: no other lock is taken under it */
     struct refusal_log_entry {
-        char text[REFUSAL_LOG_TEXT_SIZE]; /* "": unused */
+        char text[REFUSAL_LOG_TEXT_SIZE]; /* the reason, or "" if the entry is unused */
         char example[96];
-        uint64_t count, next_ms;        /* since the last line, and the earliest time of the next */
-    } entries[REFUSAL_LOG_REASONS + 1]; /* the last counts the reasons that found no room */
+        uint64_t count, next_ms;        /* the refusals since the last line, and the earliest time of the next line */
+    } entries[REFUSAL_LOG_REASONS + 1]; /* the last entry counts the reasons for which there was no room */
 };
 
-/* Counts a refusal of `what`, such as "join". The name and the message are its reason, and have no text of the client.
- * The example may be NULL, or such a text if it cannot be a secret. All are copied. Thread-safe. */
+/* Counts a refusal of `what`, such as "join". `name` and `message` give its reason, and must contain no text from the
+ * client. `example` may be NULL, or text from the client that cannot be a secret. All strings are copied.
+ * Thread-safe. */
 void refusal_log_note(struct refusal_log *log, const char *what, const char *name, const char *message,
                       const char *example);
 

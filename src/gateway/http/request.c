@@ -62,7 +62,7 @@ static void http_request_grow(struct http_request *r)
     memcpy(r->text, r->short_text, r->text_len);
 }
 
-/* The text is never longer than the head: each NUL stands for a separator. */
+/* Appends to r->text. That never gets longer than the head, because each NUL in it replaces a separator. */
 static inline void http_request_append(struct http_request *r, const char *text, size_t len)
 {
     assert(r->text_len + len <= HTTP_REQUEST_MAX_HEAD_BYTES);

@@ -7,7 +7,7 @@
 
 #include <mesh/term.h>
 
-enum { HTTP_REQUEST_MAX_HEAD_BYTES = 32768 /* of the request line and headers */ };
+enum { HTTP_REQUEST_MAX_HEAD_BYTES = 32768 /* the limit for the request line and the headers together */ };
 
 enum http_request_method {
     HTTP_REQUEST_OTHER,
@@ -56,17 +56,18 @@ struct http_request {
 
     /* Set with HTTP_REQUEST_HAS_HEAD. The strings belong to the request, and are not decoded. Repeated lines of
      * Sec-WebSocket-Protocol are joined with commas. */
-    const char *path, *query;          /* query is "" if there is none */
-    const char *headers[HEADER_COUNT]; /* the first of each name, or NULL; an absolute target replaces Host */
-    uint64_t length;                   /* Content-Length, or 0 */
+    const char *path, *query; /* query is "" if there is none */
+    /* The first value of each header, or NULL. The host of an absolute target replaces that of the Host header. */
+    const char *headers[HEADER_COUNT];
+    uint64_t length; /* Content-Length, or 0 */
     bool is_http_1_0, keep_alive, expects_continue;
     bool has_user_agent;
     bool wants_upgrade; /* Connection lists "upgrade" */
 
     const struct http_request_fault *fault;
 
-    bool keeps_head; /* the caller may set it before the first input */
-    char *head;      /* if it has: the request line and the headers as they came, of head_bytes */
+    bool keeps_head; /* whether to keep the raw head; the caller may set this before the first input */
+    char *head;      /* with keeps_head: the request line and the headers as they arrived, head_bytes long */
 
     /* Private. */
     llhttp_t parser;
@@ -74,11 +75,11 @@ struct http_request {
     void *context;
     enum { HTTP_REQUEST_IN_METHOD, HTTP_REQUEST_IN_TARGET, HTTP_REQUEST_IN_HEADERS, HTTP_REQUEST_IN_BODY } part;
     enum http_request_event event;
-    size_t head_bytes, minor_at;    /* the latter: the place of the version's last digit */
-    char last;                      /* the last byte given to llhttp, in the head */
-    uint16_t at[HEADER_COUNT];      /* offsets into text; 0: absent */
+    size_t head_bytes, minor_at;    /* the length of the head so far, and the offset of the version's last digit */
+    char last;                      /* the last byte of the head that was given to llhttp */
+    uint16_t at[HEADER_COUNT];      /* the offset of each header's value in `text`, or 0 if it is absent */
     size_t field_at, text_len;      /* the current header's offset, and the used part of text */
-    enum http_request_header field; /* HEADER_COUNT: the current header is dropped */
+    enum http_request_header field; /* the header being read, or HEADER_COUNT if it is dropped */
     char *text, short_text[512];    /* the target and the header values, each followed by NUL */
 };
 

@@ -48,7 +48,8 @@ struct share *shares_charge(struct shares *all, mesh_bytes name, size_t amount)
     return share;
 }
 
-/* No tenant has more than the total, so the first test spares most calls a search. */
+/* No tenant holds more than the total. If even the total is allowed, as in most calls, the tenant's share therefore
+ * need not be looked up for the test. */
 struct share *shares_take(struct shares *all, mesh_bytes name, size_t amount)
 {
     const bool is_allowed = shares_allow(all, all->total, amount) || shares_allow(all, shares_held(all, name), amount);

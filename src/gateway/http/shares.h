@@ -14,28 +14,29 @@
 
 #include <mesh/bytes.h>
 
-/* One tenant's part. It exists while `held` is above 0. Callers only read it. */
+/* The part of the resource that one tenant holds. It exists while `held` is above 0. Callers only read it. */
 struct share {
     mesh_bytes name;
     size_t held;
 };
 
-/* Set the first two fields, and zero the rest. It owns no memory while nothing is held. */
+/* The shares of one resource. Set the first two fields, and zero the rest. It owns no memory while nothing is held. */
 struct shares {
     size_t capacity, reserve;
     size_t total, tenants;
     struct share anonymous;
-    void *named; /* a tree of tsearch, whose cost does not depend on the names that clients choose */
+    void *named; /* the named shares, in a tsearch tree, whose cost does not depend on the names that clients choose */
 };
 
 /* Returns true if a tenant that has `held` may take `amount` more. */
 bool shares_allow(const struct shares *all, size_t held, size_t amount);
 
-/* Returns what a tenant has. */
+/* Returns the amount that a tenant holds. */
 size_t shares_held(const struct shares *all, mesh_bytes name);
 
-/* Add an amount above 0 to a tenant's share, and return that share. The name is copied. shares_take returns NULL
- * instead unless shares_allow agrees; shares_charge is for what the tenant already uses. */
+/* Both add an amount above 0 to a tenant's share, and return that share. The name is copied. shares_take returns NULL
+ * if shares_allow refuses the amount. shares_charge never refuses, and is for an amount that the tenant already
+ * uses. */
 struct share *shares_take(struct shares *all, mesh_bytes name, size_t amount);
 struct share *shares_charge(struct shares *all, mesh_bytes name, size_t amount);
 

@@ -30,7 +30,7 @@ void stream_wait_for(struct stream *s, int events)
 
 static void stream_free(struct stream *s)
 {
-    s->protocol->closed(s->context); /* first, so that a client that sees the close finds its slot free */
+    s->protocol->closed(s->context); /* this comes first, so that a client that sees the close finds its slot free */
     close(s->fd);
     stream_free_queue(s);
     free(s->output);
@@ -158,7 +158,7 @@ void stream_watch(struct stream *s, stream_hangup_fn on_hangup)
 {
     assert(s->held && s->paused);
     s->on_hangup = on_hangup;
-    if ((s->events & UV_READABLE) == 0) /* otherwise stream_read does it, if any input arrives */
+    if ((s->events & UV_READABLE) == 0) /* otherwise stream_read starts the watch when input arrives */
         stream_wait_for(s, s->events | UV_DISCONNECT);
 }
 
@@ -286,7 +286,7 @@ void stream_take_inbox(struct loop *loop)
     stream_receive_all(atomic_exchange_explicit(&loop->inbox, NULL, memory_order_acquire));
 }
 
-/* Ends, because `sent` can only answer requests that have already been read. */
+/* The loop below terminates, because `sent` can only answer requests that have already been read. */
 void stream_flush_all(struct loop *loop)
 {
     stream_pass_input(loop);

@@ -15,7 +15,7 @@
 struct loop;
 struct stream;
 
-/* The first argument is the context of stream_start. */
+/* The callbacks of the protocol on a stream. Their first argument is the context given to stream_start. */
 struct stream_protocol {
     void (*receive)(void *context, mesh_bytes data); /* data is borrowed, and empty at the end of input */
     void (*sent)(void *context);                     /* all output is in the kernel */
@@ -28,7 +28,7 @@ struct stream_protocol {
 struct stream_block {
     size_t refs, len;
     struct loop *loop;
-    bool is_corked; /* it is sent only with other output, or after stream_mark_unsent */
+    bool is_corked; /* the block is sent only with other output, or after stream_mark_unsent */
     uint8_t bytes[];
 };
 
@@ -53,8 +53,8 @@ uint64_t stream_now_ms(const struct stream *s);
 /* Stops or continues receiving. */
 void stream_pause(struct stream *s, bool paused);
 
-/* Queue output, which the protocol must bound. stream_write copies the bytes. stream_lend borrows them until `sent` or
- * `closed`, and nothing may be queued behind them. */
+/* Both queue output, whose amount the protocol must limit. stream_write copies the bytes. stream_lend borrows them
+ * until `sent` or `closed`, and nothing may be queued behind them. */
 void stream_write(struct stream *s, mesh_bytes bytes);
 void stream_lend(struct stream *s, mesh_bytes bytes);
 
@@ -64,15 +64,18 @@ void stream_share(struct stream *s, struct stream_block *block);
 /* Sends the queued output at the end of the turn. */
 void stream_mark_unsent(struct stream *s);
 
-/* Whether blocks are queued, and the memory that those behind the first take. */
+/* stream_has_blocks returns whether any blocks are queued. stream_waiting_bytes returns the memory of the waiting
+ * blocks, which are those behind the first. */
 bool stream_has_blocks(const struct stream *s);
 size_t stream_waiting_bytes(const struct stream *s);
 
-/* Returns the memory of the queue, with an equal part of each block that others hold too. It visits every block. */
+/* Returns the memory of the stream's queue. A block that others hold too counts in equal parts for each holder. This
+ * visits every block. */
 size_t stream_own_bytes(const struct stream *s);
 
-/* The *lag* is the amount by which the waiting blocks have outrun the peer. Each adds to it, and each byte that is sent
- * subtracts from it. stream_lower_lag excuses blocks by lowering it to at most `bytes`. */
+/* The *lag* is the number of bytes by which the waiting blocks have outrun the peer. Each waiting block adds to it, and
+ * each byte that is sent subtracts from it. stream_lower_lag lowers it to at most `bytes`, so that the excess no longer
+ * counts against the peer. */
 size_t stream_lag_bytes(const struct stream *s);
 void stream_lower_lag(struct stream *s, size_t bytes);
 
@@ -85,16 +88,18 @@ bool stream_check_progress(struct stream *s);
 /* Discards the blocks behind the first. */
 void stream_drop_waiting(struct stream *s);
 
-/* Sends as many blocks as the kernel takes, without waiting for the end of the turn. `sent` follows only then. */
+/* Sends as many blocks as the kernel takes, without waiting for the end of the turn. `sent` is still called only at the
+ * end of the turn. */
 void stream_send_early(struct stream *s);
 
-/* Sends the end of the output, which must be empty. */
+/* Shuts down the sending side of the socket. No output may be queued. */
 void stream_shutdown(struct stream *s);
 
 /* Discards the output and closes the socket; `closed` follows. May be repeated. */
 void stream_close(struct stream *s);
 
-/* Shuts down both directions, so that the stream's next read or write ends it. Any thread, until `closed` returns. */
+/* Shuts down both directions, so that the stream's next read or write ends it. Any thread may call it, until `closed`
+ * returns. */
 void stream_interrupt(const struct stream *s);
 
 /* A held stream is not freed until any thread has called stream_wake, exactly once. Then `woken` follows, or `closed`

@@ -10,7 +10,7 @@
 #include "base/util/alloc.h"
 #include "gateway/http/stream_state.h"
 
-enum { STREAM_BLOCK_OVERHEAD_BYTES = 32 /* its header, its allocation and its place in the queue */ };
+enum { STREAM_BLOCK_OVERHEAD_BYTES = 32 /* the cost of a block's header, allocation and queue slot */ };
 
 /* ---- Bytes ---- */
 
@@ -99,7 +99,8 @@ void stream_block_release(struct stream_block *block)
     free(block);
 }
 
-/* Only a stream that stays on its loop has blocks. */
+/* Releases the queued blocks and their array. A stream with blocks never moves, so s->loop is the loop that counts
+ * them. */
 void stream_free_queue(struct stream *s)
 {
     if (s->blocks == NULL)
@@ -191,7 +192,7 @@ static void stream_advance_blocks(struct stream *s, size_t sent)
     stream_lower_lag(s, lag_bytes > sent ? lag_bytes - sent : 0);
 }
 
-/* Like stream_send_bytes. */
+/* Sends the queued blocks. Returns true if all are sent. After an error, the stream is closing. */
 static bool stream_send_blocks(struct stream *s)
 {
     struct iovec parts[IOV_MAX];
@@ -233,7 +234,8 @@ void stream_flush(struct stream *s)
     }
 }
 
-/* The kernel's buffer can hold many seconds of output, so a send says little about the peer. */
+/* Progress is measured in acknowledged bytes. The kernel's buffer can hold many seconds of output, so a successful send
+ * says little about the peer. */
 bool stream_check_progress(struct stream *s)
 {
     int unacknowledged;
@@ -243,7 +245,7 @@ bool stream_check_progress(struct stream *s)
     const bool was_sending = s->was_sending;
     s->acknowledged_bytes += progress_bytes;
     s->was_sending = unacknowledged > 0 || (s->events & UV_WRITABLE) != 0;
-    /* An unacknowledged FIN makes the progress -1. */
+    /* An unacknowledged FIN makes the progress -1, which the addition wraps around to 0. */
     return (was_sending || s->was_sending) && progress_bytes + 1 > STREAM_PROGRESS_BYTES;
 }
 

@@ -6,7 +6,7 @@
 #include "base/term/items.h"
 #include "base/util/bytes.h"
 
-#define SUBJECTS_DECAY 0.25 /* of a count, each second */
+#define SUBJECTS_DECAY 0.25 /* the fraction that each count loses every second */
 
 void subjects_count(struct subjects *all, mesh_bytes name, unsigned amount)
 {

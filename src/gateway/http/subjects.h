@@ -1,6 +1,6 @@
-/* The subjects that cause the most requests, sockets and messages, in constant memory. It is the summary of Misra and
- * Gries with counts that decay: a subject with over 1/32 of all is found, and its rate is never overestimated.
- * Thread-safe. */
+/* The subjects that cause the most requests, sockets and messages, in constant memory. It uses the Misra-Gries
+ * algorithm with counts that decay: a subject that causes over 1/32 of the total is always found, and its rate is never
+ * overestimated. Thread-safe. */
 #ifndef GATEWAY_HTTP_SUBJECTS_H
 #define GATEWAY_HTTP_SUBJECTS_H
 
@@ -8,13 +8,13 @@
 
 #include <mesh/term.h>
 
-enum { SUBJECTS_TRACKED = 32, SUBJECTS_REPORTED = 5, SUBJECTS_NAME_MAX = 255 /* as in a token */ };
+enum { SUBJECTS_TRACKED = 32, SUBJECTS_REPORTED = 5, SUBJECTS_NAME_MAX = 255 /* the limit in a token */ };
 
 /* Initialize the lock, and zero the rest. */
 struct subjects {
-    pthread_mutex_t lock; /* a leaf */
+    pthread_mutex_t lock; /* a leaf lock: no other lock is taken under it */
     struct subject {
-        double count; /* 0: unused */
+        double count; /* the decaying count, or 0 if the entry is unused */
         size_t len;
         char name[SUBJECTS_NAME_MAX]; /* empty for the anonymous clients */
     } at[SUBJECTS_TRACKED];

@@ -16,10 +16,10 @@
 
 enum { TOKENS_GUESSABLE_LENGTH = 16 };
 
-/* Padded with zeros, so that comparing all bytes compares the length too. */
+/* One token. Its text is padded with zeros, so that comparing all bytes compares the length too. */
 struct tokens_entry {
     char text[TOKENS_LENGTH_MAX + 1];
-    char indented[TOKENS_LENGTH_MAX + 1]; /* with the spaces before it, for clients that send the whole line */
+    char indented[TOKENS_LENGTH_MAX + 1]; /* the token with its leading spaces, for clients that send the whole line */
 };
 
 struct tokens_set {
@@ -31,7 +31,7 @@ struct tokens_set {
 struct tokens {
     pthread_mutex_t lock; /* a leaf lock; guards changes of `current` against tokens_accept */
     struct tokens_set current;
-    struct secret_file file; /* zeroed for fixed contents */
+    struct secret_file file; /* the file of the tokens; zeroed if they came from tokens_parse */
 };
 
 static void tokens_wipe(void *memory, size_t size)
@@ -75,7 +75,8 @@ static bool tokens_add_line(struct tokens_set *set, mesh_bytes file, size_t begi
     return true;
 }
 
-/* A token may begin with #. Among several, that is more likely a comment or a revoked token, and must not be valid. */
+/* Whether the set seems to contain a comment. A single token may begin with #. Among several tokens, such a line is
+ * more likely a comment or a revoked token, and must not be accepted. */
 static bool tokens_has_comment(const struct tokens_set *set)
 {
     return set->count > 1 && (set->entries[0].text[0] == '#' || set->entries[set->count - 1].text[0] == '#');
@@ -107,8 +108,8 @@ static bool tokens_parse_set(mesh_bytes file, struct tokens_set *set, size_t *li
 
 /* ---- Reading ---- */
 
-/* Whether a new set seems to end in the middle of a token: its last one begins a token in use, or is guessably short
- * and at most half as long as each of those. */
+/* Whether a new set seems to end in the middle of a token. That is so if its last token is a prefix of a token in use,
+ * or if it is short enough to guess and at most half as long as every token in use. */
 static bool tokens_is_cut(const struct tokens_set *set, const struct tokens_set *current)
 {
     const char *last = set->entries[set->count - 1].text;

@@ -48,7 +48,8 @@ static bool address_rule_overlaps(const char *a, const char *b)
     }
 }
 
-/* A pattern without a claim after the common beginning opens its ids on purpose to all who match that beginning. */
+/* Two patterns conflict only if both have a claim after their common prefix. A pattern without one deliberately opens
+ * its ids to everyone who matches that prefix. */
 bool address_rule_conflicts(const char *a, const char *b)
 {
     size_t at = 0;

@@ -9,17 +9,19 @@
 
 #include "gateway/ports/jwt.h"
 
-/* Returns NULL, or else what is wrong with the part of a rule after "CAPABILITY:MODULE:". */
+/* Checks a rule's *pattern*, which is the part after "CAPABILITY:MODULE:". Returns NULL, or a description of the
+ * error. */
 const char *address_rule_check(const char *pattern);
 
-/* Whether two such parts, both checked, guard some id by different claims. With "{sub}/x" and "team/{groups}", the
- * subject "team" would reach a group's id. */
+/* Whether two valid patterns guard some id by different claims. With "{sub}/x" and "team/{groups}", the subject "team"
+ * would reach a group's id. */
 bool address_rule_conflicts(const char *a, const char *b);
 
-/* Returns that part if the rule is for this "CAPABILITY:MODULE", or else NULL. */
+/* Returns the rule's pattern if the rule is for this "CAPABILITY:MODULE", or else NULL. */
 const char *address_rule_pattern(const char *rule, const char *module);
 
-/* Whether any of the checked rules admits the claims to an id, which may be any bytes. */
+/* Whether any of the rules, which must be valid, lets a client with these claims reach an id. The id may be any
+ * bytes. */
 bool address_rule_admits(struct jwt_texts rules, mesh_term claims, const char *module, mesh_bytes id);
 
 #endif

@@ -20,12 +20,12 @@ enum { CLIENT_REPORT_SAMPLES = 4, CLIENT_REPORT_SAMPLE_MS = 10000 };
 /* Set the first three fields, and zero the rest. One thread uses it. */
 struct client_report {
     struct ws_server *sockets;
-    struct public_port *port; /* these two are NULL without a public address */
+    struct public_port *port; /* `port` and `server` are NULL without a public address */
     const struct http_server *server;
     mesh_reason key_problem;
     struct client_report_sample {
         uint64_t at_ms, opened, identified, refused[PUBLIC_REFUSALS], limits[WS_LIMITS_COUNT];
-        uint64_t peak;                /* since at_ms */
+        uint64_t peak;                /* the most sockets that were open at once since at_ms */
     } samples[CLIENT_REPORT_SAMPLES]; /* the newest first */
 };
 

@@ -35,7 +35,7 @@ bool exposure_parse(mesh_bytes text, struct exposure *out)
     return true;
 }
 
-/* A capability with a colon matches nothing, because the module's name would need one too. */
+/* A capability with a colon matches no entry, because an entry has only one colon. */
 const struct exposure *exposure_find(const struct exposure *all, size_t count, const char *capability,
                                      const char *module)
 {

@@ -10,7 +10,7 @@
 #define EXPOSURE_MODULE_SYNTAX "CAPABILITY:MODULE, optionally followed by =listed, =any-token or =anonymous"
 #define EXPOSURE_ORIGIN_SYNTAX "* or an origin such as https://app.example.com, without a path or a default port"
 
-enum { EXPOSURE_NAME_MAX_BYTES = 255 /* of CAPABILITY:MODULE, and of an origin */ };
+enum { EXPOSURE_NAME_MAX_BYTES = 255 /* the limit for CAPABILITY:MODULE, and for an origin */ };
 
 /* Who may reach the processes of a module. */
 enum exposure_access {

@@ -27,7 +27,7 @@
 
 enum {
     GATEWAY_POLL_MS = 100,
-    GATEWAY_QUIET_MS = 60000, /* between two notices of the same kind */
+    GATEWAY_QUIET_MS = 60000, /* the least time between two notices of the same kind */
     GATEWAY_FLUSH_MS = 1000,
     GATEWAY_CLOSE_MS = 5000,
     GATEWAY_STOP_MS = 2000,
@@ -38,26 +38,26 @@ enum gateway_side { GATEWAY_PRIVATE, GATEWAY_PUBLIC, GATEWAY_SIDES };
 
 struct mesh_gateway {
     mesh_node *node;
-    struct http_server *servers[GATEWAY_SIDES]; /* one may be NULL */
+    struct http_server *servers[GATEWAY_SIDES]; /* the private and the public server; one of them may be NULL */
     struct public_port *public_port;            /* NULL if not configured */
     struct ws_server *sockets;
     struct tokens *tokens, *read_tokens; /* NULL if not configured */
-    char **hosts;                        /* ends with NULL */
+    char **hosts;                        /* the accepted host names, ending with NULL */
     char *page_folder;                   /* NULL if not configured */
     mesh_gateway_notice_fn notice;       /* may be NULL */
     void *notice_context;
     pthread_t ticker;
     sem_t end_of_ticks;
 
-    /* The ticker only. */
+    /* Only the thread of the periodic work uses the following fields. */
     struct gateway_reported {
         uint64_t count, next_ms; /* the count that has been reported, and the earliest time of the next notice */
     } reported[WS_LIMITS_COUNT], endless_tokens, rejected;
     uint64_t shortage_next_ms;
     struct client_report report;
-    const char *skipped_key; /* the last jwt_keyring_skipped */
+    const char *skipped_key; /* the last result of jwt_keyring_skipped */
 
-    /* The caller's thread only. */
+    /* Only the caller's thread uses the following fields. */
     uint64_t drain_at_ms;
     bool is_draining, had_peers, closed;
 };
@@ -183,7 +183,8 @@ static void gateway_report_refusal(void *gateway, const char *line)
     gateway_log(gateway, MESH_LOG_WARN, "client refused", NULL, "%s", line);
 }
 
-/* A report that fails is counted by the node, and the next tick repeats it. */
+/* Publishes the report of the gateway's clients, or removes it if is_last is set. The node counts a report that fails,
+ * and the next tick repeats it. */
 static void gateway_report_clients(mesh_gateway *g, bool is_last)
 {
     char name[48];
@@ -456,7 +457,8 @@ static size_t gateway_poll_calls(const mesh_gateway *g, uint32_t timeout_ms)
     return pending + ws_await_calls(g->sockets, pending > 0 ? 0 : timeout_ms);
 }
 
-/* While the store fails, other nodes may never reply, so the time then counts from the drain. */
+/* Waits up to timeout_ms for the pending calls, and returns how many remain. While the store fails, other nodes may
+ * never reply, so the timeout then counts from the start of the drain. */
 static size_t gateway_await_calls(const mesh_gateway *g, uint32_t timeout_ms)
 {
     const uint64_t began_ms = os_now_ms();
@@ -472,7 +474,7 @@ size_t mesh_gateway_close(mesh_gateway *gateway, uint32_t timeout_ms)
 {
     if (gateway == NULL)
         return 0;
-    if (gateway->closed) /* the node may have stopped */
+    if (gateway->closed) /* the gateway is closed already, so its node may have stopped */
         return gateway_poll_calls(gateway, timeout_ms);
     mesh_gateway_drain(gateway);
     sem_post(&gateway->end_of_ticks);

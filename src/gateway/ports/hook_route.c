@@ -35,7 +35,8 @@ int hook_route_call(const struct exchange *x, const struct hook_rule *rule, cons
     return rc ? rc : mesh_hook_call(x->server->node, to, &request, done, context);
 }
 
-/* These are dropped without an error, so that a handler can pass on the headers of another response. */
+/* Whether a header is one that only the server may set. Such headers are dropped without an error, so that a handler
+ * can pass on the headers of another response. */
 static bool hook_route_is_servers_own(mesh_bytes name)
 {
     static const char *const own[] = {"connection", "content-length", "date",    "keep-alive",       "proxy-connection",

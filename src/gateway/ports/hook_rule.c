@@ -132,7 +132,7 @@ bool hook_rule_check_all(const char *const *texts, size_t count, bool on_http, m
             return reason_fail(reason, "expected strings");
         const char *problem = hook_rule_parse(texts[i], &rule);
         problem = problem != NULL ? problem : hook_rule_check_routes(texts[i], on_http);
-        if (problem != NULL && texts[i][0] != '/') /* it may be a misplaced URL with a password */
+        if (problem != NULL && texts[i][0] != '/') /* the text may be a misplaced URL with a password */
             return reason_fail(reason, "%s", problem);
         if (problem != NULL)
             return reason_fail(reason, "%.255s: %s", texts[i], problem);
@@ -154,7 +154,7 @@ const struct hook_rule *hook_rule_find(const struct hook_rule *rules, size_t cou
     return NULL;
 }
 
-/* The texts of an id are not encoded, so a % in them stands for itself. */
+/* The literal parts of a rule's id are not percent-encoded, so a % in them stands for itself. */
 int hook_rule_resolve(const struct hook_rule *rule, const char *path, struct target *out)
 {
     bytes_to_text(out->capability, rule->capability);

@@ -8,7 +8,7 @@
 
 enum { HOOK_RULE_MAX_BYTES = 1024 };
 
-/* Views into the setting. */
+/* A parsed hook. Its fields point into the text of the setting. */
 struct hook_rule {
     mesh_bytes path, capability, module, id;
 };

@@ -37,7 +37,8 @@ const char *jwt_fault_message(enum jwt_fault fault)
 
 /* ---- Parts ---- */
 
-/* Decodes into JWT_MAX_BYTES. Accepts only the one spelling of RFC 7515: no padding, and unused bits are zero. */
+/* Decodes base64url into a buffer of JWT_MAX_BYTES. Accepts only the one spelling of RFC 7515: no padding, and unused
+ * bits are zero. */
 static bool jwt_decode(mesh_bytes part, uint8_t *out, size_t *len)
 {
     const char *text = part.data;
@@ -117,7 +118,8 @@ static bool jwt_is_signed_by(const struct jwt_key *key, mesh_bytes input, mesh_b
            CRYPTO_memcmp(mac, signature.data, sizeof mac) == 0;
 }
 
-/* The header only excludes keys. Its "kid" counts for a provider's keys, and is not needed among the few of a file. */
+/* Finds the key that has signed a token. The header can only rule keys out. Its "kid" narrows the search among a
+ * provider's keys, and is ignored for the few keys of a file. */
 static enum jwt_fault jwt_find_signer(const struct jwt_keys *keys, mesh_term header, mesh_bytes input, mesh_bytes part,
                                       struct jwt *t)
 {
@@ -185,7 +187,7 @@ static bool jwt_has_audience(mesh_term claims, struct jwt_texts audiences)
     return false;
 }
 
-/* Whether the claim that one NAME=VALUE names has any of the values that `all` gives for that name. */
+/* Whether the claim that `required` (NAME=VALUE) names has any of the values that `all` lists for that name. */
 static bool jwt_has_required(mesh_term claims, const char *required, struct jwt_texts all)
 {
     const size_t len = strcspn(required, "=");
@@ -213,7 +215,8 @@ static bool jwt_has_word(mesh_bytes words, mesh_bytes wanted)
     return false;
 }
 
-/* RFC 9068 has the words in "scope". Entra has them in "scp", and Okta an array there. */
+/* Whether a token has a scope. RFC 9068 puts the scopes, as words, in the claim "scope". Entra puts them in "scp", and
+ * Okta has an array there. */
 static bool jwt_has_scope(mesh_term claims, const char *scope)
 {
     static const char *const names[] = {"scope", "scp"};

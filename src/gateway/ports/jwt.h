@@ -9,7 +9,7 @@
 enum {
     JWT_MAX_BYTES = 16384, /* holds 200 groups of Entra, and fits a request's head even in base64 */
     JWT_SUBJECT_MAX_BYTES = 255,
-    JWT_LEEWAY_S = 5, /* for nbf, since the issuer's clock may be ahead */
+    JWT_LEEWAY_S = 5, /* the tolerance for nbf, since the issuer's clock may be ahead */
 };
 
 /* X(enumerator, label in metrics, message for the client) */
@@ -35,10 +35,11 @@ struct jwt_texts {
 };
 
 struct jwt_rules {
-    const char *issuer;         /* NULL: any */
-    struct jwt_texts audiences; /* if there are none, the token must have none (RFC 7519, 4.1.3) */
-    struct jwt_texts required;  /* NAME=VALUE; a token needs one of the values of each name */
-    struct jwt_texts scopes;    /* a token needs all of them */
+    const char *issuer; /* the required iss, or NULL to accept any */
+    /* The accepted values of aud. If there are none, the token must have none (RFC 7519, 4.1.3). */
+    struct jwt_texts audiences;
+    struct jwt_texts required; /* the required claims as NAME=VALUE; a token needs one of the values of each name */
+    struct jwt_texts scopes;   /* the required scopes; a token needs all of them */
 };
 
 /* The content of a valid token. The views point into the buffer that was passed to jwt_verify. */
@@ -47,7 +48,7 @@ struct jwt {
     mesh_bytes subject;
     int64_t expires_s;
     struct jwt_fingerprint signer;
-    uint64_t key_id; /* set also with JWT_UNKNOWN_KEY */
+    uint64_t key_id; /* the hash of the token's "kid"; also set with JWT_UNKNOWN_KEY */
 };
 
 /* Checks a token, which may be any bytes, at a Unix time. The claims are parsed only after the signature is verified,
@@ -77,7 +78,7 @@ bool jwt_options_have_provider(const mesh_gateway_options *o);
 /* A copy of the options that apply to each token. */
 struct jwt_options {
     struct jwt_rules rules;
-    struct jwt_texts addresses; /* address_rule.h */
+    struct jwt_texts addresses; /* the rules of address_rule.h */
 };
 
 void jwt_options_init(struct jwt_options *copy, const mesh_gateway_options *o);

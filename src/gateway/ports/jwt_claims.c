@@ -18,7 +18,7 @@ static bool jwt_claims_member(mesh_term object, mesh_bytes name, mesh_term *valu
     return false;
 }
 
-/* The name is a setting or a constant, and its dots bound the recursion. */
+/* The recursion is bounded by the dots in the name, which is a setting or a constant. */
 bool jwt_claims_find(mesh_term object, mesh_bytes name, mesh_term *value)
 {
     const char *text = name.data;

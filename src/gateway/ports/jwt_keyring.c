@@ -106,7 +106,9 @@ struct jwt_file {
     struct secret_file source;
 };
 
-/* An identity provider signs the tokens of all its applications with the same key pair (RFC 8725, 3.8 and 3.9). */
+/* Whether there is a key pair, but the rules lack an issuer, or have neither an audience nor a claim. They are needed
+ * because an identity provider signs the tokens of all its applications with the same key pair (RFC 8725, 3.8 and
+ * 3.9). */
 static bool jwt_file_lacks_parties(const struct jwt_keys *keys, const struct jwt_rules *rules)
 {
     bool has_pair = false;

@@ -20,7 +20,7 @@ void jwt_keyring_fini(struct jwt_keyring *ring);
 /* Takes ownership of the keys. Returns whether they differ from the previous ones. */
 bool jwt_keyring_replace(struct jwt_keyring *ring, struct jwt_keys *keys);
 
-/* jwt_verify with the keys in use, at the present time. */
+/* Calls jwt_verify with the keys in use and the present time. */
 enum jwt_fault jwt_keyring_verify(struct jwt_keyring *ring, const struct jwt_rules *rules, mesh_bytes token,
                                   mesh_buf *claims, struct jwt *out);
 
@@ -30,7 +30,7 @@ bool jwt_keyring_has_id(struct jwt_keyring *ring, uint64_t id);
 /* Returns 32 bits that depend on the set of keys, to compare those of two nodes. */
 uint32_t jwt_keyring_digest(struct jwt_keyring *ring);
 
-/* Return these members of the keys in use. */
+/* These return the fields `count` and `skipped` of the keys in use (struct jwt_keys). */
 size_t jwt_keyring_count(struct jwt_keyring *ring);
 const char *jwt_keyring_skipped(struct jwt_keyring *ring);
 
@@ -42,11 +42,12 @@ struct jwt_file;
  * ES256 require an issuer, and an audience or a claim. Returns NULL with a reason that starts with the path. */
 struct jwt_keys *jwt_file_read(const char *path, const struct jwt_rules *rules, mesh_reason *reason);
 
-/* Like jwt_file_read, for a file that is read again. It fills the keyring, which it borrows like the rules. */
+/* Like jwt_file_read, for a file that is read again. It fills the keyring, and borrows both the keyring and the
+ * rules. */
 struct jwt_file *jwt_file_open(const char *path, const struct jwt_rules *rules, struct jwt_keyring *ring,
                                mesh_reason *reason);
 
-/* NULL is allowed. */
+/* Frees a key file. NULL is allowed. */
 void jwt_file_destroy(struct jwt_file *file);
 
 /* Reads the file again, as secret_file_refresh does. One that has become unusable leaves the previous keys in use. */

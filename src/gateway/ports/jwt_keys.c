@@ -156,7 +156,9 @@ static jwt_certificates *jwt_keys_certificates_of(mesh_bytes text)
     return all;
 }
 
-/* The flag CA does not tell, because `openssl req -x509` sets it in the self-signed certificate of a signing key. */
+/* Whether a certificate's key is meant for tokens: it may sign, and has issued no certificate for another key in the
+ * file. The CA flag cannot decide this, because `openssl req -x509` also sets it in the self-signed certificate of a
+ * signing key. */
 static bool jwt_keys_is_for_tokens(X509 *certificate, const jwt_certificates *all)
 {
     EVP_PKEY *key = X509_get0_pubkey(certificate);
@@ -172,7 +174,7 @@ static bool jwt_keys_is_for_tokens(X509 *certificate, const jwt_certificates *al
 static const char *jwt_keys_read_block(struct jwt_keys *keys, const jwt_certificates *certificates, const char *label,
                                        const unsigned char *der, long len)
 {
-    if (strcmp(label, "EC PARAMETERS") == 0) /* `openssl ecparam -genkey` writes them before the key */
+    if (strcmp(label, "EC PARAMETERS") == 0) /* `openssl ecparam -genkey` writes this block before the key */
         return NULL;
     if (strstr(label, "PRIVATE KEY") != NULL)
         return jwt_keys_add_pair(keys, d2i_AutoPrivateKey(NULL, &der, len), true);
@@ -190,7 +192,8 @@ static const char *jwt_keys_read_block(struct jwt_keys *keys, const jwt_certific
     return expected;
 }
 
-/* OpenSSL skips the text around blocks, where its own tools write descriptions. A secret there would be lost. */
+/* Whether there seems to be a secret outside the PEM blocks. OpenSSL skips that text, where its own tools write
+ * descriptions, so such a secret would be silently lost. */
 static bool jwt_keys_has_stray_secret(mesh_bytes text)
 {
     bool is_in_block = false;
@@ -272,7 +275,7 @@ static EVP_PKEY *jwt_keys_rsa_of(mesh_term jwk)
 
 static EVP_PKEY *jwt_keys_p256_of(mesh_term jwk)
 {
-    uint8_t point[1 + 2 * JWT_P256_BYTES] = {4}; /* uncompressed */
+    uint8_t point[1 + 2 * JWT_P256_BYTES] = {4}; /* the first byte marks an uncompressed point */
     OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
     return jwt_keys_build("EC", builder,
                           builder != NULL && jwt_keys_decode(jwk, "x", point + 1, JWT_P256_BYTES) == JWT_P256_BYTES &&
@@ -307,7 +310,8 @@ static const char *jwt_keys_add_jwk(struct jwt_keys *keys, mesh_term jwk)
     return expected;
 }
 
-/* An unusable key does not spoil its set (RFC 7517, 5). A private key in a file is the operator's to correct. */
+/* Adds one JWK to the set. An unusable key is skipped, and does not invalidate the set (RFC 7517, 5). A private key in
+ * a file is an error, which the operator must correct. */
 static const char *jwt_keys_read_jwk(struct jwt_keys *keys, mesh_term jwk)
 {
     const size_t index = keys->count;

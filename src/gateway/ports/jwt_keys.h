@@ -14,8 +14,8 @@
 #include <mesh/term.h>
 
 enum {
-    JWT_KEYS_MAX = 16,           /* of a file */
-    JWT_PUBLISHED_KEYS_MAX = 64, /* of a provider */
+    JWT_KEYS_MAX = 16,           /* the most keys in a file */
+    JWT_PUBLISHED_KEYS_MAX = 64, /* the most keys from an identity provider */
     JWT_NO_KEY_ID = 0,
     JWT_SECRET_MIN_BYTES = 32, /* RFC 7518, 3.2 */
     JWT_SECRET_MAX_BYTES = 512,
@@ -36,28 +36,29 @@ struct jwt_key {
     EVP_PKEY *pair; /* NULL for HS256 */
     uint8_t secret[JWT_SECRET_MAX_BYTES];
     size_t secret_len;
-    bool can_sign; /* it is a secret or a private key */
+    bool can_sign; /* the key is a secret or a private key */
     struct jwt_fingerprint fingerprint;
     uint64_t id; /* see jwt_keys_id_of */
 };
 
 struct jwt_keys {
-    bool is_published;   /* by an identity provider */
+    bool is_published;   /* the keys come from an identity provider */
     const char *skipped; /* NULL, or what a skipped signing key or certificate should have been; a constant text */
-    size_t count;        /* at least 1 after parsing */
+    size_t count;        /* the number of keys, at least 1 after parsing */
     struct jwt_key at[JWT_PUBLISHED_KEYS_MAX];
 };
 
-/* Returns NULL with a reason. A failed allocation aborts. */
+/* Parses the text of a key file. On failure, returns NULL with a reason. A failed allocation aborts. */
 struct jwt_keys *jwt_keys_parse(mesh_bytes text, mesh_reason *reason);
 
-/* The same for the JWK Set of a provider. Anybody can read it, so its secrets and private keys are skipped. */
+/* Like jwt_keys_parse, for the JWK Set of a provider. Anybody can read that set, so its secrets and private keys are
+ * skipped. */
 struct jwt_keys *jwt_keys_parse_published(mesh_bytes text, mesh_reason *reason);
 
 /* Returns a hash of the "kid" of a JWK or a token's header, or JWT_NO_KEY_ID. It only selects the keys to try. */
 uint64_t jwt_keys_id_of(mesh_term object);
 
-/* Returns false for JWT_NO_KEY_ID. */
+/* Whether one of the keys has this id. Returns false for JWT_NO_KEY_ID. */
 bool jwt_keys_has_id(const struct jwt_keys *keys, uint64_t id);
 
 /* Wipes and frees the keys. NULL is allowed. */

@@ -11,7 +11,8 @@
 #include "gateway/ports/exposure.h"
 #include "gateway/ports/oidc.h"
 
-/* If all modules are anonymous, an issuer alone admits no tokens. */
+/* An issuer alone selects a provider only if some module needs tokens. If all modules are anonymous, no tokens are then
+ * accepted. */
 bool jwt_options_have_provider(const mesh_gateway_options *o)
 {
     size_t index;
@@ -65,7 +66,8 @@ static const char *jwt_options_check_pattern(const mesh_gateway_options *o, cons
     return problem;
 }
 
-/* A rule for a module that admits every token would seem to protect it. */
+/* Checks an address rule. A rule for a module that admits every token is refused, because it would only seem to protect
+ * that module. */
 static const char *jwt_options_check_address(const mesh_gateway_options *o, const char *rule)
 {
     for (size_t i = 0; i < o->public_module_count; i++) {
@@ -77,7 +79,7 @@ static const char *jwt_options_check_address(const mesh_gateway_options *o, cons
     return "expected CAPABILITY:MODULE:ID for one of the public-modules";
 }
 
-/* `check` may be NULL. */
+/* Checks that no text is empty, and that `check`, which may be NULL, accepts each. */
 static bool jwt_options_check_each(const mesh_gateway_options *o, const char *const *texts, size_t count,
                                    const char *(*check)(const mesh_gateway_options *o, const char *text),
                                    mesh_reason *reason)
@@ -107,7 +109,7 @@ const char *jwt_options_check(const mesh_gateway_options *o, mesh_reason *reason
     return o->jwt_ca_file != NULL && !jwt_options_check_ca(o, reason) ? "jwt-ca-file" : NULL;
 }
 
-/* `further` may be NULL. */
+/* Returns a copy of the texts, with `further` appended unless it is NULL. */
 static struct jwt_texts jwt_options_copy(const char *const *texts, size_t count, const char *further)
 {
     const struct jwt_texts copy = {must_calloc(count + 1, sizeof *copy.at), count + (further != NULL)};

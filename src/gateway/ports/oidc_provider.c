@@ -19,9 +19,9 @@
 
 struct oidc_provider {
     struct jwt_keyring *ring;
-    char *issuer; /* NULL: key_url is given, and not discovered */
+    char *issuer; /* the issuer for discovery, or NULL if key_url is configured */
     char *ca_file;
-    char key_url[OIDC_URL_SIZE]; /* the thread only; "" until it is discovered */
+    char key_url[OIDC_URL_SIZE]; /* the URL of the keys, or "" until it is discovered; only the thread uses it */
     pthread_t thread;
     bool is_started;
     _Atomic uint64_t failures; /* a relaxed counter */
@@ -29,13 +29,13 @@ struct oidc_provider {
     pthread_mutex_t lock; /* guards the rest; taken before the keyring's lock */
     pthread_cond_t has_work;
     struct list waiters;
-    uint64_t begun, ended; /* numbers of refreshes */
-    uint64_t due_ms;       /* of the next refresh that no request asks for */
+    uint64_t begun, ended; /* the numbers of refreshes that have begun and ended */
+    uint64_t due_ms;       /* the time of the next refresh that happens without a request */
     uint64_t retries;      /* consecutive failures; 0: the last refresh has succeeded */
     mesh_reason failure;
     uint64_t remind_ms; /* when a failure is reported again */
-    bool has_news;      /* a success is to be reported */
-    bool is_asked;      /* by oidc_provider_ask, since the last refresh began */
+    bool has_news;      /* a successful refresh has yet to be reported */
+    bool is_asked;      /* oidc_provider_ask has been called since the last refresh began */
     bool is_due;
     atomic_bool is_closed; /* a download reads it without the lock; it publishes no other data */
 };
@@ -48,7 +48,8 @@ static bool oidc_provider_is_closed(void *provider)
     return p->is_closed;
 }
 
-/* A proxy would carry plain HTTP off this machine. A new client for each download reads a changed CA file. */
+/* Downloads a URL. A loopback URL bypasses any proxy, which would carry plain HTTP off this machine. Each download has
+ * a new client, so that a changed CA file takes effect. */
 static bool oidc_provider_download(struct oidc_provider *p, const char *url, mesh_buf *body, mesh_reason *reason)
 {
     const struct web_options options = {.url = url,
@@ -83,7 +84,7 @@ static bool oidc_provider_discover(struct oidc_provider *p, mesh_reason *reason)
     return problem == NULL || reason_fail(reason, "%.300s: %s", url, problem);
 }
 
-/* If only discovery fails, the last URL of the keys still serves. */
+/* Downloads and parses the provider's keys. If only the discovery fails, the last known URL of the keys is used. */
 static struct jwt_keys *oidc_provider_fetch(struct oidc_provider *p, mesh_reason *reason)
 {
     LOCAL_BUF(body);

@@ -1,8 +1,8 @@
 /* Keeps a keyring filled with the keys of an identity provider, on a thread of its own. It *refreshes* them at the
  * start, periodically, and when a token names an unknown key. A refresh that fails leaves the previous keys in use.
  *
- * Anybody can make up a key id, so refreshes keep a distance. The request with such a token waits for the next one, and
- * is refused only if there is no room for it to wait. A failed allocation aborts. */
+ * Anybody can make up a key id, so there is a minimum interval between refreshes. A request with such a token waits for
+ * the next one, and is refused only if there is no room for it to wait. A failed allocation aborts. */
 #ifndef GATEWAY_PORTS_OIDC_PROVIDER_H
 #define GATEWAY_PORTS_OIDC_PROVIDER_H
 
@@ -14,16 +14,17 @@
 
 enum {
     OIDC_PERIOD_MS = 300000,
-    OIDC_DISTANCE_MS = 2000, /* between the starts of two refreshes, and before the first retry */
+    OIDC_DISTANCE_MS = 2000, /* the least time between the starts of two refreshes, and before the first retry */
     OIDC_RETRY_MAX_MS = 30000,
-    OIDC_TIMEOUT_MS = 10000, /* of one download */
-    OIDC_WAIT_MS = 7000,     /* below the 10 s after which Phoenix's clients give up a join */
+    OIDC_TIMEOUT_MS = 10000, /* the timeout of one download */
+    /* The longest wait for a key; below the 10 s after which Phoenix's clients give up a join. */
+    OIDC_WAIT_MS = 7000,
     OIDC_RESPONSE_MAX_BYTES = 1 << 20,
 };
 
 enum oidc_outcome {
     OIDC_NOT_ASKED,
-    OIDC_CURRENT,     /* the keyring has the key, or the provider has not */
+    OIDC_CURRENT,     /* the keyring has the key, or the provider does not have it either */
     OIDC_UNAVAILABLE, /* the refresh has failed or is late, or the gateway closes */
     OIDC_CROWDED,     /* set by the caller, which bounds the number of waiters */
 };
@@ -33,7 +34,8 @@ struct oidc_waiter {
     uint64_t key_id;
     void (*resume)(struct oidc_waiter *waiter);
     enum oidc_outcome outcome;
-    uint64_t refresh, deadline_ms; /* the number of the first refresh that begins after its arrival */
+    /* The number of the first refresh that begins after the request arrives; the end of its wait. */
+    uint64_t refresh, deadline_ms;
     struct list link;
 };
 
@@ -50,7 +52,8 @@ int oidc_provider_start(struct oidc_provider *p, mesh_reason *reason);
 void oidc_provider_close(struct oidc_provider *p);
 void oidc_provider_destroy(struct oidc_provider *p);
 
-/* Sets the outcome and calls `resume` exactly once, on any thread, possibly before it returns. Thread-safe. */
+/* Makes a request wait for its key. The provider sets the outcome and calls `resume` exactly once, on any thread,
+ * possibly before this function returns. Thread-safe. */
 void oidc_provider_await(struct oidc_provider *p, struct oidc_waiter *waiter);
 
 /* Asks for a refresh on behalf of a request that cannot wait for it. Thread-safe. */

@@ -18,8 +18,11 @@
 #include "gateway/ports/public_route.h"
 #include "gateway/routes/exchange.h"
 
-enum { PUBLIC_HOOK_BYTES = 1 << 20 }; /* more than for a client, since the user does not control a hook's sender */
-enum { PUBLIC_RETRIES_MAX = 10 };     /* of one client in the time of a report; a page retries every 5 s */
+/* The default limit on a hook's body. It is higher than for a client, since the user does not control a hook's
+ * sender. */
+enum { PUBLIC_HOOK_BYTES = 1 << 20 };
+/* The most refusals that one client is assumed to cause in the period of a report. A page retries every 5 s. */
+enum { PUBLIC_RETRIES_MAX = 10 };
 
 static const struct {
     const char *label;
@@ -39,7 +42,8 @@ static const struct {
 
 /* ---- Guards ---- */
 
-/* A client is told from others by its token, subject or origin. A chosen collision only hides the one who chose it. */
+/* Records the time of a client's refusal. Clients are told apart by a hash of their token, subject or origin. A client
+ * that chooses a collision only hides itself. */
 static void public_port_note_refused(struct public_port *port, mesh_bytes client)
 {
     const uint64_t hash = siphash13((struct siphash_key){0, 0}, client.data, client.len);
@@ -194,8 +198,9 @@ void public_port_read_refusals(struct public_port *port, const struct http_serve
     reasons[n + 1] = "evicted", counts[n + 1] = http_evicted_connections(server);
 }
 
-/* Clients that send the same are told apart only by their pace. Each refusal counts as a client if the cells are
- * crowded, and for the last two reasons, which precede any token. */
+/* The estimate is the number of recently used cells of refused_ms. Clients that send the same text share a cell, and
+ * can be told apart only by the number of refusals. Every refusal counts as a client if over half of the cells are in
+ * use. So does every refusal for the last two reasons, which apply before any token is read. */
 uint64_t public_port_count_refused(struct public_port *port, const uint64_t counts[PUBLIC_REFUSALS], uint64_t since_ms)
 {
     uint64_t guarded = 0, cells = 0;

@@ -39,18 +39,19 @@ struct public_port {
     struct oidc_provider *provider;
     struct exposure *modules;
     char (*origins)[EXPOSURE_NAME_MAX_BYTES + 1];
-    struct hook_rule *hooks; /* each owns its setting, which begins with its path */
+    struct hook_rule *hooks; /* the hooks; each owns a copy of its setting, at which its `path` points */
     size_t module_count, origin_count, hook_count;
-    bool admits_anonymous; /* some module does */
+    bool admits_anonymous; /* some module admits clients without a token */
     uint32_t timeout_ms;
     uint32_t hook_bytes; /* the limit on a hook's body */
     struct http_options http;
 
     /* Relaxed counters. */
     _Atomic uint64_t refused[PUBLIC_PASSED], refused_tokens[JWT_VALID], identified;
-    _Atomic uint64_t refused_ms[PUBLIC_REFUSED_CELLS]; /* the last refusal of a client, by a hash of what it sent */
-    atomic_bool keys_failing;                          /* the last attempt to read or fetch them */
-    _Atomic uint64_t endless_tokens; /* accepted, with an expiry more than PUBLIC_ENDLESS_YEARS ahead */
+    /* The time of each client's last refusal, indexed by a hash of what the client sent. */
+    _Atomic uint64_t refused_ms[PUBLIC_REFUSED_CELLS];
+    atomic_bool keys_failing;        /* the last attempt to read or fetch the keys has failed */
+    _Atomic uint64_t endless_tokens; /* the accepted tokens that expire more than PUBLIC_ENDLESS_YEARS ahead */
 };
 
 static inline bool public_port_takes_tokens(const struct public_port *port)
@@ -72,7 +73,7 @@ struct public_client {
 struct public_port *public_port_create(const mesh_gateway_options *options, struct ws_server *sockets,
                                        mesh_reason *reason);
 
-/* NULL is allowed. */
+/* Frees the port. NULL is allowed. */
 void public_port_destroy(struct public_port *port);
 
 /* The functions below are thread-safe, and count each refusal. */
@@ -80,9 +81,9 @@ void public_port_destroy(struct public_port *port);
 /* Returns the value for Access-Control-Allow-Origin, or NULL if the origin is not allowed. */
 const char *public_port_allow_origin(struct public_port *port, const char *origin);
 
-/* Verifies a token. Without one, which is "", the client is anonymous; NULL stands for a token that cannot be read.
- * Returns NULL with a refusal. If the provider may have a new key for the token, it returns NULL without one: pass the
- * waiter, which was zeroed, to oidc_provider_await, and then call this again. */
+/* Verifies a token. The token is "" for an anonymous client, and NULL if it could not be read from the request. On
+ * failure, returns NULL and sets the refusal. If the provider may have a new key for the token, returns NULL without a
+ * refusal: pass the waiter, which was zeroed, to oidc_provider_await, and then call this again. */
 struct public_client *public_port_identify(struct public_port *port, const char *token, struct oidc_waiter *waiter,
                                            struct http_refusal *refusal);
 
@@ -90,13 +91,15 @@ struct public_client *public_port_identify(struct public_port *port, const char 
 enum public_guard public_port_authorize(const struct public_client *client, const char *capability, const char *module,
                                         mesh_bytes id);
 
-/* Describes a guard that has refused. */
+/* Fills in the refusal for a guard that has refused a client. */
 void public_port_describe(enum public_guard guard, struct http_refusal *refusal);
 
-/* Estimates how many clients have got these refusals by reason, which were counted from since_ms (os_now_ms) on. */
+/* Estimates how many distinct clients have been refused. `counts` has the refusals by reason since since_ms, a time of
+ * os_now_ms. */
 uint64_t public_port_count_refused(struct public_port *port, const uint64_t counts[PUBLIC_REFUSALS], uint64_t since_ms);
 
-/* Read the refusals by reason, and write the mesh_public_* metrics. `server` is the port's HTTP server. */
+/* The first function reads the refusals by reason, and the second writes the mesh_public_* metrics. `server` is the
+ * port's HTTP server. */
 void public_port_read_refusals(struct public_port *port, const struct http_server *server,
                                const char *reasons[PUBLIC_REFUSALS], uint64_t counts[PUBLIC_REFUSALS]);
 void public_port_write_metrics(struct public_port *port, const struct http_server *server, FILE *to);

@@ -30,7 +30,8 @@
 #include "gateway/websocket/handshake.h"
 
 #define PUBLIC_ROUTE_PREFIX "/request/"
-#define PUBLIC_ROUTE_UNVERIFIED "\xff" /* the tenant of that share; a subject is UTF-8 */
+/* The tenant of all unverified requests; no subject has this name, since subjects are UTF-8. */
+#define PUBLIC_ROUTE_UNVERIFIED "\xff"
 #define PUBLIC_ROUTE_NO_MEMORY "the client's share of the memory for bodies is used up"
 
 /* In the Fetch standard, * allows every header but Authorization, for requests without cookies. The route ignores
@@ -41,27 +42,29 @@
 
 enum {
     PUBLIC_ROUTE_DEFAULT_MS = 5000,
-    PUBLIC_ROUTE_REFUSED = 400,      /* the status if the handler chose none */
-    PUBLIC_ROUTE_SMALL_BYTES = 1024, /* a body that is not counted, since the number of requests bounds such bodies */
+    PUBLIC_ROUTE_REFUSED = 400, /* the status if the handler chose none */
+    /* Bodies up to this size are not counted, since the limit on requests already bounds their total. */
+    PUBLIC_ROUTE_SMALL_BYTES = 1024,
 };
 
 struct public_exchange {
-    struct exchange *x; /* an abandoned call outlives it */
+    struct exchange *x; /* the HTTP exchange; an abandoned call outlives it */
     struct http_server *server;
     struct public_port *port;
-    struct public_client *client; /* NULL until it is identified, and once a socket owns it */
-    const struct hook_rule *hook; /* for TARGET_HOOK, which has no client */
-    const char *origin;           /* for Access-Control-Allow-Origin; NULL: none */
+    struct public_client *client; /* NULL until the client is identified, and again once a socket owns it */
+    const struct hook_rule *hook; /* the rule of a TARGET_HOOK request, which has no client */
+    const char *origin;           /* the value for Access-Control-Allow-Origin, or NULL */
     bool over_limit, called;
     bool has_timer, is_abandoned;
     struct quota_ticket ticket; /* given back by the exchange, or by the call if that is abandoned */
     bool lacks_key;
     struct oidc_waiter waiter;
     uv_timer_t timer;
-    atomic_bool is_woken; /* by the completion or public_route_abandon, whichever is first */
-    atomic_uint refs;     /* the exchange and the call. Acquire-release, so that all uses precede the free */
+    atomic_bool is_woken; /* set by the call's completion or by public_route_abandon, whichever is first */
+    /* The exchange and the call each hold a reference. Acquire-release, so that all uses precede the free. */
+    atomic_uint refs;
     mesh_outcome outcome; /* written by the completion callback; owns its value. For a hook, that is the whole reply */
-    size_t name_len;      /* for a hook, the name is the tenant of its share */
+    size_t name_len;      /* the length of `name`, which for a hook is the tenant of its share */
     uint8_t name[MESH_EVENT_MAX];
 };
 
@@ -298,7 +301,7 @@ static void public_route_check_head(struct public_exchange *p)
     } else if (kind != TARGET_HOOK && !public_route_is_expected_method(x)) {
         exchange_reject(x, 405, "HTTP_METHOD", kind == TARGET_CALL ? "expected POST" : "expected GET");
     } else if (kind == TARGET_HEALTH || (kind != TARGET_HOOK && x->request->method == HTTP_REQUEST_OPTIONS)) {
-        return; /* these need no token */
+        return; /* a health check and a preflight need no token */
     } else if (rc != MESH_OK) {
         refusal_set(&x->refusal, rc, rc == MESH_EINVAL ? "the path has a % without two hexadecimal digits" : NULL);
     } else if (x->server->state == HTTP_STARTING) {
@@ -313,7 +316,7 @@ static void public_route_check_head(struct public_exchange *p)
 
 /* ---- The routes ---- */
 
-/* The port serves if a new user would be admitted. */
+/* Answers /health. The port counts as serving only if it would admit a new user. */
 static void public_route_health(struct public_exchange *p)
 {
     mesh_health health;
@@ -420,7 +423,7 @@ static void public_route_suspend(struct public_exchange *p)
     uv_timer_start(&p->timer, public_route_on_timer, p->x->timeout_ms, 0);
 }
 
-/* The node samples traces as it would without a traceparent. */
+/* Sends the request to its process. The node decides on sampling the trace as it would without a traceparent. */
 static int public_route_send(struct public_exchange *p, mesh_term payload)
 {
     struct exchange *x = p->x;
@@ -443,8 +446,9 @@ static int public_route_send(struct public_exchange *p, mesh_term payload)
     return rc;
 }
 
-/* The members of a keyed body's objects are sorted. A key that release 0.3 has stored has only the hash of the
- * payload's bytes in that order, which a repeat must match. */
+/* Converts the JSON body to a payload. If the request has an Idempotency-Key, the members of its objects are sorted. A
+ * key that release 0.3 has stored has only the hash of the payload's bytes in that order, which a repeated request must
+ * match. */
 static int public_route_read_body(const struct exchange *x, mesh_buf *payload, mesh_reason *reason)
 {
     const mesh_bytes json = x->body.len > 0 ? mesh_buf_bytes(&x->body) : mesh_str("null");
@@ -562,7 +566,8 @@ static void public_route_run(void *exchange, const struct http_request_fault *fa
             return;
         public_route_check_again(p);
     } else if (p->lacks_key) {
-        oidc_provider_ask(p->port->provider); /* unfinished bodies may fill the share, and cause no refresh */
+        /* Unfinished bodies may fill the share without causing a refresh, so a refused request asks for one. */
+        oidc_provider_ask(p->port->provider);
     }
     if (x->refusal.status != 0)
         public_route_respond_refusal(p);
@@ -585,7 +590,7 @@ static void public_route_end(void *exchange)
         p->client->identity.release(&p->client->identity);
     if (!p->is_abandoned)
         quota_leave(&p->server->quota, &p->ticket);
-    mesh_buf_fini(&p->x->body); /* it is not in the total of exchange_drop_body */
+    mesh_buf_fini(&p->x->body); /* this body is not in the total that exchange_drop_body lowers */
     exchange_service.end(p->x);
     if (p->has_timer)
         uv_close((uv_handle_t *)&p->timer, public_route_on_timer_closed);

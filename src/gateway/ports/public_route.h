@@ -6,7 +6,7 @@
 
 struct http_request;
 
-/* Its context is an http_server that was started with port->http. */
+/* The service of the public port. Its context is an http_server that was started with port->http. */
 extern const struct connection_service public_route_service;
 
 /* The connection_hooks_fn of a server whose service_context is the port. */

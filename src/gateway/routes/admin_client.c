@@ -13,7 +13,7 @@
 #include "base/util/bytes.h"
 #include "base/util/os/os_clock.h"
 
-enum { ADMIN_CLIENT_RELAY_MS = 1000 }; /* further time for the node that relays a call */
+enum { ADMIN_CLIENT_RELAY_MS = 1000 }; /* the extra time that a relayed call gets */
 enum { ADMIN_CLIENT_HOPS_MAX = 5, VIEW_TASKS_MAX = 63, VIEW_SERVICE_TASKS_MAX = 7 };
 
 int admin_client_error_of(mesh_bytes name)
@@ -38,9 +38,9 @@ static int admin_client_fail(const struct admin_request *request, struct admin_f
     return error;
 }
 
-/* Calls f->node through another node, which is the one at fault if it does not answer. Returns MESH_ENOPROCESS if a
- * direct call is safe and may succeed: that node is overloaded, lacks the link or the right,
- * or accepts no message so large, which only a function that reads can send. */
+/* Calls f->node through a relaying node, which is blamed if it does not answer. Returns MESH_ENOPROCESS if a direct
+ * call is safe and may succeed. That is so if the relay is overloaded, lacks the link or the permission, or accepts no
+ * message of this size, which only a read-only function can send. */
 static int admin_client_relay(const struct admin_request *request, struct admin_failure *f, mesh_buf *value)
 {
     LOCAL_BUF(args);

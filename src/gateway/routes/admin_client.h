@@ -22,20 +22,20 @@ struct admin_failure {
     enum admin_cause cause;
     int error;
     const char *node;
-    mesh_bytes name, text;   /* of ADMIN_REFUSED */
-    mesh_term reason;        /* of ADMIN_REFUSED and ADMIN_RAISED */
+    mesh_bytes name, text;   /* the error's name and text, for ADMIN_REFUSED */
+    mesh_term reason;        /* the reason, for ADMIN_REFUSED and ADMIN_RAISED */
     mesh_reason store_error; /* from mesh_store_admin, or "" */
 };
 
 struct admin_request {
-    mesh_node *node;         /* the caller */
+    mesh_node *node;         /* the node that makes the call */
     const mesh_store *store; /* unless NULL, the function runs on this store instead of any node */
     const char *through;     /* unless NULL, the node that relays calls to its peers, whom the caller may not reach */
     const char *function;
     mesh_term args;
-    uint32_t timeout_ms; /* for each node */
+    uint32_t timeout_ms; /* the timeout for each node */
     bool is_service;     /* the caller may be overloaded: see mesh_spawn_service */
-    /* Sets *why and returns false. Must be thread-safe. */
+    /* Puts a failure into words in *why, and returns false. Must be thread-safe. */
     bool (*explain)(const struct admin_request *request, const struct admin_failure *failure, mesh_reason *why);
     void *context;
 };
@@ -61,11 +61,11 @@ struct view_node {
     char name[MESH_NAME_SIZE];
     bool beam;        /* a BEAM node, which is never called */
     bool silent;      /* skipped, because an earlier call has failed */
-    bool gone;        /* has left the cluster since an earlier view */
+    bool gone;        /* the node has left the cluster since an earlier view */
     uint64_t last_ns; /* time of its last reply in an earlier view, or 0 */
     bool answered;    /* view_call sets this and the fields below */
     uint64_t at_ns;   /* monotonic time of the reply */
-    int error;        /* these three are as from admin_client_call */
+    int error;        /* `error`, `value` and `why` are the results of admin_client_call */
     mesh_buf value;
     mesh_reason why;
 };

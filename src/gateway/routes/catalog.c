@@ -13,7 +13,7 @@
 #include "base/util/reason.h"
 #include "gateway/routes/gather.h"
 
-enum { CATALOG_MAX_PROBLEM_BYTES = 256 /* so that a refusal can quote it */ };
+enum { CATALOG_MAX_PROBLEM_BYTES = 256 /* short enough for a refusal to quote it */ };
 
 struct catalog_block {
     struct catalog_block *next;

@@ -11,9 +11,9 @@
 #include "gateway/routes/reply.h"
 
 enum {
-    CATALOG_MAX_BYTES = 16 << 20, /* of the distinct replies; further nodes are missing */
-    CATALOG_MAX_DEPTH = 32,       /* of a type, down to the structs in it */
-    CATALOG_MAX_WEIGHT = 4096,    /* the parts of a type at all depths, down to the structs in it */
+    CATALOG_MAX_BYTES = 16 << 20, /* the total size of the distinct replies; further nodes are reported as missing */
+    CATALOG_MAX_DEPTH = 32,       /* the deepest nesting of a type, not counting the contents of structs */
+    CATALOG_MAX_WEIGHT = 4096,    /* the most parts of a type at all depths, not counting the contents of structs */
 };
 
 enum catalog_limit {
@@ -25,14 +25,14 @@ enum catalog_limit {
 
 struct catalog_module {
     const char *name;    /* first, so that modules sort like names */
-    const char *problem; /* why it has no types, or NULL */
+    const char *problem; /* the reason why the module has no types, or NULL */
     bool durable;
     bool is_repeated; /* an earlier offer has the same description */
     uint32_t version; /* counts the distinct descriptions of this name, from 1 */
     uint32_t type_count, method_count;
     struct catalog_type *types;
     const struct catalog_part *methods;
-    const struct catalog_type *state; /* NULL unless it has fields */
+    const struct catalog_type *state; /* the type of the module's state, or NULL if the state has no fields */
     mesh_term term;
 };
 
@@ -48,10 +48,10 @@ struct catalog_offer {
 struct catalog {
     atomic_uint refs;
     uint64_t finished_ms;
-    uint64_t reloads; /* catalog_cache_count_reloads, before it was gathered */
+    uint64_t reloads; /* the result of catalog_cache_count_reloads before the catalog was gathered */
     struct catalog_offer *offers;
-    mesh_names *capabilities; /* of all nodes, if `node` is a member of the cluster; or NULL */
-    uint32_t undescribed;     /* such as BEAM nodes */
+    mesh_names *capabilities; /* the capabilities of all nodes, or NULL if the gathering node is no cluster member */
+    uint32_t undescribed;     /* the number of nodes that describe no modules, such as BEAM nodes */
     mesh_reason missing;      /* names a node whose modules are missing, and why; or "" */
     uint32_t reached[CATALOG_LIMITS];
     size_t bytes;
@@ -72,7 +72,7 @@ void catalog_on_reply(void *context, const char *node, int error, mesh_term repl
 /* Adds the replies of the node `target` and its peers. Blocks, for at most two seconds per eight nodes. */
 int catalog_gather(struct catalog *c, mesh_node *node, const char *target, struct http_refusal *refusal);
 
-/* Returns NULL if there is none. capability: NULL for any. */
+/* Returns the module of this name in an offer, or NULL if there is none. A NULL capability matches any. */
 const struct catalog_module *catalog_find_module(const struct catalog_offer *offer, const char *capability,
                                                  const char *name);
 

@@ -17,8 +17,8 @@ struct catalog_cache {
     mesh_node *node;
     pthread_mutex_t lock; /* protects the fields below */
     struct catalog *latest;
-    struct catalog_waiter *waiters;   /* for the next round */
-    uint64_t reached[CATALOG_LIMITS]; /* in all rounds */
+    struct catalog_waiter *waiters;   /* the requests that wait for the next round */
+    uint64_t reached[CATALOG_LIMITS]; /* how often each limit was reached, in all rounds */
     bool is_running, is_released;
 };
 

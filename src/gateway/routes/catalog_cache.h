@@ -18,7 +18,8 @@ struct catalog_waiter {
 
 struct catalog_cache *catalog_cache_create(mesh_node *node);
 
-/* No waiter may be pending. A round without waiters frees the cache when it ends. */
+/* Releases the cache. No waiter may be pending. If a round without waiters is running, it frees the cache when it
+ * ends. */
 void catalog_cache_release(struct catalog_cache *cache);
 
 /* Returns a reference to the latest catalog, or NULL before the first. */

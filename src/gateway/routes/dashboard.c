@@ -31,7 +31,8 @@ void dashboard_check(struct exchange *x, bool is_get, bool is_post)
         exchange_reject(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
 }
 
-/* Files are constant, and the exchange keeps its result until the response is sent. */
+/* Responds without copying the content: files are constant, and the exchange keeps a query's result until the response
+ * is sent. */
 static void dashboard_respond(struct exchange *x, unsigned status, mesh_bytes content, const char *type)
 {
     /* Same-origin files and requests only. Trusted Types keep strings from becoming markup. */

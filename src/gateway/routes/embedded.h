@@ -5,7 +5,7 @@
 #include <string.h>
 
 struct embedded {
-    const char *name;           /* without its folder; NULL ends a table */
+    const char *name;           /* the file's name without its folder; NULL ends a table */
     const unsigned char *bytes; /* not NUL-terminated */
     size_t len;
 };

@@ -21,7 +21,8 @@ void exchange_reject(struct exchange *x, unsigned status, const char *name, cons
 
 void exchange_suspend(struct exchange *x)
 {
-    atomic_fetch_add_explicit(&x->server->waiting, 1, memory_order_relaxed); /* http_stop runs after http_close */
+    /* Relaxed order is enough, because http_stop runs after http_close. */
+    atomic_fetch_add_explicit(&x->server->waiting, 1, memory_order_relaxed);
     connection_hold(x->connection);
 }
 
@@ -62,7 +63,7 @@ static bool exchange_has_message(const struct exchange *x)
 
 /* ---- Responses ---- */
 
-/* A peer chooses its own name, which must not end the header. */
+/* Whether a text is safe in a header. A peer chooses its own name, so the name could otherwise end the header. */
 static bool exchange_is_header_value(const char *text)
 {
     while ((unsigned char)*text >= ' ' && *text != 0x7F)
@@ -191,8 +192,8 @@ static bool exchange_is_authorized(const struct exchange *x)
            (reads && server->read_tokens != NULL && tokens_accept(server->read_tokens, authorization));
 }
 
-/* The operator learns of it too, because a browser hides the refusal of a socket, and a client that has closed its
- * connection reads none. */
+/* Rejects the request of another user. The refusal is also logged, because a browser hides the refusal of a socket, and
+ * a client that has closed its connection cannot read it. */
 static void exchange_reject_user(struct exchange *x)
 {
     exchange_reject(x, 403, "HTTP_USER",
@@ -287,8 +288,8 @@ static bool exchange_wants_body(void *exchange)
     return x->refusal.status == 0;
 }
 
-/* Once half of an announced body has arrived, the buffer grows for the last time. Until then it only doubles, so that a
- * client's claim takes no more memory than its bytes could. */
+/* Appends a piece of the body. The buffer only doubles until half of the announced length has arrived, and then grows
+ * for the last time. So a client cannot take more memory by announcing a length than by sending bytes. */
 static int exchange_append(struct exchange *x, mesh_bytes piece)
 {
     const size_t len = x->body.len + piece.len;

@@ -28,14 +28,15 @@ static inline bool http_serves(enum http_state state)
 }
 
 struct http_server {
-    mesh_node *node; /* NULL: only the probes are served */
+    mesh_node *node; /* the node, or NULL if only the health probes are served */
     struct query_cache *queries;
     struct catalog_cache *catalogs;
     bool dashboard_only, no_dashboard;
     struct tokens *tokens, *read_tokens; /* NULL if not configured; without tokens, the Host header is checked */
-    bool checks_users;                   /* it has neither tokens nor a service of its own */
-    struct peer_users users;             /* if checks_users; the first loop only */
-    struct refusal_log *refusals;        /* may be NULL */
+    /* Only this user and root are served: the server has neither tokens nor its own service. */
+    bool checks_users;
+    struct peer_users users;      /* initialized if checks_users is set; only the first loop uses it */
+    struct refusal_log *refusals; /* the log of refused users; may be NULL */
     const char *const *hosts;
     size_t host_count;
     const char *page_folder;
@@ -47,7 +48,7 @@ struct http_server {
     struct connections connections;
     struct quota quota; /* only the public port counts its requests */
     struct recent_capabilities capabilities;
-    size_t sweeps_to_skip; /* until the capabilities are listed again */
+    size_t sweeps_to_skip; /* the sweeps until the capabilities are listed again */
 
     /* Read-locked for every use of the node, and write-locked to change the state. Only the node's functions may lock
      * or block under it. The state may be read without it, to decide anything else. */
@@ -83,15 +84,15 @@ struct exchange {
 
     /* For typed calls and /openapi.json. */
     struct catalog_waiter catalog_waiter;
-    struct catalog *catalog;           /* owned */
-    const struct catalog_type *result; /* of the method; points into the catalog */
-    mesh_term refusal_reason;          /* the method's; points into reply */
-    bool is_plain;                     /* the bodies have the plain mapping */
+    struct catalog *catalog;           /* an owned reference */
+    const struct catalog_type *result; /* the method's result type, which points into the catalog */
+    mesh_term refusal_reason;          /* the reason with which the method has refused; points into `reply` */
+    bool is_plain;                     /* the request and response bodies use the plain JSON mapping */
 
     int error; /* written by the completion callback, like the next two fields */
 
     /* Only the fields above start as zero. */
-    mesh_buf reply; /* a term, or empty */
+    mesh_buf reply; /* the encoded reply, or empty */
     char answered_by[MESH_NAME_SIZE];
     mesh_buf body;
     mesh_buf json;               /* the body of the response */
@@ -137,7 +138,7 @@ void exchange_spawn(struct exchange *x, int (*task)(mesh_node *node, void *excha
 /* Responds with content that lives as long as the exchange. `headers` has further, complete lines. */
 void exchange_respond(struct exchange *x, unsigned status, const char *type, const char *headers, mesh_bytes content);
 
-/* Respond with x->json, with x->refusal, and with a library error and an optional message. */
+/* These respond with x->json, with x->refusal, and with a library error and an optional message, respectively. */
 void exchange_respond_json(struct exchange *x, unsigned status);
 void exchange_respond_refusal(struct exchange *x);
 void exchange_respond_error(struct exchange *x, int error, const char *message);
@@ -155,13 +156,15 @@ void status_route_run(struct exchange *x);
  */
 bool method_route_build(struct exchange *x, mesh_term body, mesh_buf *message);
 
-/* Builds it straight from the JSON, if that is usual and fits the first version of the method. Never responds. */
+/* Builds the message of a typed call straight from the JSON, if that has a usual form and fits the first version of the
+ * method. Never responds. */
 bool method_route_build_quickly(struct exchange *x, mesh_bytes json, mesh_buf *message);
 
 /* Returns true, and sets x->refusal, if the reply to a typed call is a refusal. */
 bool method_route_is_refused(struct exchange *x);
 
-/* Returns a view of the result in any other reply: the reply itself, or the value of a GenServer's {:ok, value}. */
+/* Returns a view of the result in a reply that is no refusal: the reply itself, or the value of a GenServer's {:ok,
+ * value}. */
 mesh_term method_route_result(const struct exchange *x);
 
 /* Returns the static file for a request path, or NULL. Such files have no cluster data, so they need no token. */
@@ -179,7 +182,7 @@ bool folder_route_matches(const char *path);
 /* Returns false, with a reason, unless the folder can be opened. */
 bool folder_route_can_serve(const char *folder, mesh_reason *reason);
 
-/* Accepts NULL. */
+/* Frees the state of a query by tag. Accepts NULL. */
 void find_route_free(struct find_route *f);
 
 #endif

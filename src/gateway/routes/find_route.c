@@ -16,7 +16,7 @@ struct find_route {
     struct find_text text;
     char tag[MESH_NAME_SIZE];
     mesh_buf cursor;
-    uint32_t seen;    /* a bit for each parameter */
+    uint32_t seen;    /* a bit for each parameter that has occurred */
     mesh_found found; /* written by the task, like the exchange's error */
 };
 
@@ -74,7 +74,7 @@ static void find_route_read_parameter(struct exchange *x, const char *name, cons
     const size_t index = find_route_index_of(name);
     const char *expected = "expected one value";
     char text[sizeof(mesh_reason)];
-    if (name[0] == '\0' && value == NULL) /* as after a final & */
+    if (name[0] == '\0' && value == NULL) /* an empty parameter, as after a final & */
         return;
     if (index == FIND_ROUTE_PARAMETERS) {
         refusal_set(&x->refusal, MESH_EINVAL, "the parameters are equal, from, to, prefix, reverse, limit and cursor");
@@ -89,7 +89,7 @@ static void find_route_read_parameter(struct exchange *x, const char *name, cons
     refusal_set(&x->refusal, rc, rc != MESH_ENOMEM ? text : NULL);
 }
 
-/* As in a form, + stands for a space. */
+/* Reads the parameters of the query string. As in an HTML form, + stands for a space. */
 static void find_route_read_parameters(struct exchange *x)
 {
     char *query = strdup(x->request->query), *rest = query;
@@ -137,8 +137,8 @@ static int find_route_query(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* An id is a string as in a path, without the escape of a leading colon. A tag may mix kinds on purpose, so a page with
- * a match of the query's kind has no warning. */
+/* Writes a page of matches as JSON. An id is a string as in a path, but a leading colon is not escaped. A tag may mix
+ * kinds of values on purpose, so a page with a match of the query's kind gets no warning. */
 static int find_route_put_page(const mesh_query *q, const mesh_found *found, mesh_buf *json)
 {
     const char *warning = mesh_found_warning(found);

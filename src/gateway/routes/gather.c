@@ -53,7 +53,8 @@ static struct admin_request gather_request(const struct gather_job *w, const cha
                                   .explain = gather_explain};
 }
 
-/* A node can also return these two errors, for example if its store is slow, and there is then a reply. */
+/* Whether a call got no reply. A node can also return MESH_ELOST and MESH_ETIMEOUT itself, for example if its store is
+ * slow, but there is then a reply. */
 static bool gather_is_unanswered(int rc, const mesh_buf *reply)
 {
     return (rc == MESH_ELOST || rc == MESH_ETIMEOUT) && mesh_match(mesh_buf_term(reply), "{:error, _}") != MESH_OK;
@@ -84,7 +85,8 @@ static int gather_call_target(struct gather_job *w, const struct admin_request *
     return rc;
 }
 
-/* Calls the node that serves a process. `at` is the node to try first, or "" for the target, and receives the last. */
+/* Calls the node that serves a process. `at` is the node to try first, or "" for the target, and receives the name of
+ * the last node that was called. */
 static int gather_call_serving(struct gather_job *w, const char *function, char at[MESH_NAME_SIZE], mesh_buf *reply,
                                mesh_reason *why)
 {

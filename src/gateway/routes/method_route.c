@@ -24,8 +24,8 @@
 #include "gateway/routes/openapi.h"
 
 enum {
-    METHOD_ROUTE_FRESH_MS = 1000, /* a catalog this young is trusted to refuse a request to a module that it has */
-    METHOD_ROUTE_STALE_MS = 10000 /* an older one is renewed in the background */
+    METHOD_ROUTE_FRESH_MS = 1000, /* a catalog up to this age may refuse a request to a module that it lists */
+    METHOD_ROUTE_STALE_MS = 10000 /* a catalog above this age is renewed in the background */
 };
 
 /* ---- The catalog ---- */
@@ -36,7 +36,7 @@ static void method_route_on_catalog(struct catalog_waiter *waiter, int error)
     exchange_resume_with(container_of(waiter, struct exchange, catalog_waiter), error);
 }
 
-/* waits: suspends the exchange until there is a new catalog. */
+/* Asks for a new catalog. If `waits` is set, suspends the exchange until it is there. */
 static void method_route_renew(struct exchange *x, bool waits)
 {
     struct http_server *server = x->server;
@@ -86,7 +86,8 @@ static void method_route_respond_missing(struct exchange *x)
     exchange_respond_refusal(x);
 }
 
-/* No message was sent, so this must not look like the failure of a call. */
+/* Responds that no catalog could be gathered. No message was sent, so the response must not look like the failure of a
+ * call. */
 static void method_route_respond_failed(struct exchange *x)
 {
     const int error = x->error;
@@ -107,7 +108,8 @@ static const struct catalog_part *method_route_find(const struct exchange *x, co
     return m != NULL && m->method_count > 0 ? catalog_find_part(m->types, mesh_str(x->target.method)) : NULL;
 }
 
-/* Completes the message for a method that accepts the body. */
+/* Completes the message for a method that accepts the body. It may annotate the method's name, so that the HTTP status
+ * of a refusal reaches this route (base/json/annotation.h). */
 static int method_route_finish(const struct exchange *x, const struct catalog_part *method, mesh_buf *message)
 {
     return method->type->max != 0 && x->key.len == 0 ? annotation_set(message)
@@ -210,7 +212,7 @@ bool method_route_build_quickly(struct exchange *x, mesh_bytes json, mesh_buf *m
 
 /* ---- Replies ---- */
 
-/* Whether a reply of this form can be a value of the type. takes_any: the answer where the type has any term. */
+/* Whether a reply of this form can be a value of the type. Where the type allows any term, the result is takes_any. */
 static bool method_route_may_have(const struct catalog_type *type, const struct reply_form *form, bool takes_any)
 {
     type = catalog_unwrap(type);

@@ -44,7 +44,8 @@ struct openapi {
     size_t objects;
     bool failed;
 
-    /* The module's components that are referred to: their names by type and direction, and those not yet written. */
+    /* The components of the current module that have been referenced: their names, indexed by type and direction, and a
+     * list of those that are not written yet. */
     json_t *names[2 * MESH_DESCRIPTION_MAX_TYPES];
     uint32_t pending[2 * MESH_DESCRIPTION_MAX_TYPES], pending_count;
 };
@@ -76,7 +77,8 @@ static const char *openapi_escape(const char *name, char escape, const char *kee
 
 /* ---- Schemas ---- */
 
-/* Types of one name, and the versions of a module, are numbered from the second on. */
+/* Returns the name of a type's component. If several types have one name, or a module has several versions, all but the
+ * first get a number. */
 static json_t *openapi_name(const struct openapi *o, const struct catalog_type *type, bool is_input)
 {
     char module[OPENAPI_NAME_SIZE], name[OPENAPI_NAME_SIZE], version[16] = "", number[16] = "";
@@ -250,7 +252,7 @@ static json_t *openapi_responses(struct openapi *o, const struct catalog_type *m
     return json_pack("{so s{ss}}", is_call ? "200" : "202", done, "default", "$ref", "#/components/responses/error");
 }
 
-/* capability: NULL for a parameter. */
+/* Adds the operation that calls or casts a method. If `capability` is NULL, it is a parameter of the path. */
 static void openapi_add_operation(struct openapi *o, const char *capability, const struct catalog_part *method,
                                   bool is_call)
 {

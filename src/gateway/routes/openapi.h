@@ -8,7 +8,7 @@
 
 struct catalog;
 
-enum { OPENAPI_MAX_OBJECTS = 200000 /* schemas and fields in a document */ };
+enum { OPENAPI_MAX_OBJECTS = 200000 /* the most schemas and fields in a document */ };
 
 /* Appends the catalog as an OpenAPI 3.1 document. Where nodes describe a method differently, it has the version of the
  * first. any_capability: the capability is a parameter of each path, for modules that no node serves. Thread-safe.

@@ -107,7 +107,7 @@ static struct query_result *query_result_create(struct query_cache *s, const str
     mesh_buf_init(&f->args);
     mesh_buf_init(&f->json);
     if (mesh_buf_append(&f->args, args->data, args->len) != MESH_OK)
-        abort(); /* small: limited by the size of the request headers */
+        abort(); /* the arguments are small, since the size of the request head limits them */
     atomic_init(&f->refs, 1);
     return f;
 }

@@ -38,7 +38,7 @@ struct query_waiter {
  * the cluster; NULL selects `node` itself. */
 struct query_cache *query_cache_create(mesh_node *node, const char *target);
 
-/* No query may be running. */
+/* Frees the cache. No query may be running. */
 void query_cache_destroy(struct query_cache *s);
 
 /* Submits a query. Copies args, the output of admin_route_parse. */

@@ -10,7 +10,8 @@
 enum { RECENT_CAPABILITIES_SLOTS = 4096, RECENT_CAPABILITIES_KEEP_S = 300 };
 
 struct recent_capabilities {
-    /* A name's 32-bit hash above the second in which it was last seen; 0: empty. Relaxed: each stands alone. */
+    /* Each slot has a name's 32-bit hash in its upper half, and the second in which the name was last seen in its lower
+     * half. 0 means empty. Relaxed order is enough, because the slots are independent. */
     _Atomic uint64_t slots[RECENT_CAPABILITIES_SLOTS];
 };
 

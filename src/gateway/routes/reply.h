@@ -18,7 +18,7 @@ void refusal_make(struct http_refusal *refusal, unsigned status, const char *nam
 /* Initializes a refusal from a library error. A NULL or empty message selects mesh_strerror. */
 void refusal_set(struct http_refusal *refusal, int error, const char *message);
 
-/* The path that phoenix.js turns to for good, if it has longPollFallbackMs and one WebSocket fails. */
+/* The path to which phoenix.js switches permanently if it has longPollFallbackMs and one WebSocket fails. */
 #define HTTP_LONG_POLL_PATH "/socket/longpoll"
 
 /* Initializes the refusal of that path. Its JSON repeats the message as "status": phoenix.js ignores all else, but

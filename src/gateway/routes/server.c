@@ -71,7 +71,8 @@ void http_set_health(struct http_server *server, const mesh_health *health)
     pthread_rwlock_unlock(&server->lock);
 }
 
-/* Lists many capabilities less often, so that an idle server stays cheap. */
+/* Records the cluster's capabilities in server->capabilities. The more there are, the less often it does so, so that an
+ * idle server stays cheap. */
 static void http_note_capabilities(struct http_server *server)
 {
     mesh_names *names;
@@ -164,7 +165,8 @@ static void http_configure(struct http_server *s, const struct http_options *opt
         peer_users_init(&s->users, s->listener.fd);
     s->max_connections =
         options->max_connections != 0 ? options->max_connections : http_fit_descriptors(HTTP_MAX_CONNECTIONS, 2);
-    s->max_extra_connections = http_fit_descriptors(s->max_connections, 8); /* sockets may have a quarter */
+    /* The extra connections get an eighth of the descriptors, since WebSockets may have a quarter. */
+    s->max_extra_connections = http_fit_descriptors(s->max_connections, 8);
     quota_init(&s->quota, s->max_connections, s->max_extra_connections, HTTP_MAX_BODIES_BYTES);
     pthread_rwlockattr_init(&attributes);
     pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);

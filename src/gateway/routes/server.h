@@ -44,25 +44,28 @@ struct http_sockets {
 
 struct http_options {
     struct listen_address endpoint;
-    struct tokens *tokens;      /* one is required except for /health, /live and static files; NULL: none; not copied */
-    struct tokens *read_tokens; /* grant read-only access; NULL: none; not copied */
+    /* The tokens, one of which every request needs except for /health, /live and static files. NULL means none. They
+     * are not copied. */
+    struct tokens *tokens;
+    struct tokens *read_tokens; /* tokens that grant read-only access, or NULL; not copied */
     const char *const *hosts;   /* accepted Host names in addition to localhost; not copied */
     size_t host_count;
-    const char *page_folder;      /* served at /app/; NULL: none; not copied */
+    const char *page_folder;      /* the folder that is served at /app/, or NULL; not copied */
     const char *dashboard_of;     /* if set, serves only the dashboard, for the cluster of this node; copied */
     bool no_dashboard;            /* serves neither the dashboard nor /admin/ */
     uint32_t max_threads;         /* 0: one per core */
     uint32_t max_connections;     /* 0: HTTP_MAX_CONNECTIONS */
     uint32_t idle_s;              /* 0: DEFAULT_HTTP_IDLE_S */
     uint32_t slow_ms;             /* 0: HTTP_SLOW_MS */
-    struct http_sockets sockets;  /* zeroed: none */
+    struct http_sockets sockets;  /* the WebSocket route, or zeroed for none */
     struct refusal_log *refusals; /* gets the refusals of other users; NULL: none; not copied */
 
     const struct connection_service *service; /* replaces all routes; NULL: exchange_service */
     void *service_context;                    /* for the service, which gets the server as its context */
     connection_hooks_fn hooks;                /* as in struct connections */
     void (*on_slow)(void *server);            /* as in struct connections */
-    bool evicts;                              /* at max_connections, makes room for a new one (eviction.h) */
+    /* At max_connections, evicts a connection to admit a new one (eviction.h). */
+    bool evicts;
 };
 
 /* Starts listening. Until http_ready, requests that need the node get 503. On success,

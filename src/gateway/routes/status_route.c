@@ -88,7 +88,7 @@ static void status_route_metrics(struct exchange *x)
 
 void status_route_run(struct exchange *x)
 {
-    if (x->target.kind == TARGET_LIVE) /* independent of the node's state */
+    if (x->target.kind == TARGET_LIVE) /* /live does not depend on the node's state */
         exchange_respond(x, 200, "application/json", "", mesh_str("{\"status\":\"alive\"}\n"));
     else if (x->target.kind == TARGET_HEALTH)
         status_route_health(x);

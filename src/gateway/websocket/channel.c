@@ -15,7 +15,7 @@
 #include "base/util/container_of.h"
 #include "gateway/websocket/state.h"
 
-enum { WS_CHANNEL_LEFT_JOINS_MAX = 16 /* for a hub between two sweeps */ };
+enum { WS_CHANNEL_LEFT_JOINS_MAX = 16 /* the unanswered joins that a hub leaves at once between two sweeps */ };
 
 struct ws_push {
     struct loop_task task;
@@ -32,8 +32,8 @@ struct ws_push {
  * Its further calls wait in their sockets instead, which costs it no throughput. A call keeps its window after its
  * socket has closed, so reconnecting gains nothing. Each hub has an equal part of a window, and needs no lock. */
 
-/* As multiples of WS_LIMIT_CALLS. The wide ones apply until the first subject connects, and by default still leave it
- * room in a mailbox and in the endpoint. */
+/* The sizes of the windows, as multiples of WS_LIMIT_CALLS. The wide windows apply until the first client with a
+ * subject connects. With the default limits, they still leave that client room in a mailbox and in the endpoint. */
 enum { WS_WINDOW_ROOM = 32, WS_WINDOW_ALL = 512, WS_WINDOW_WIDE_ROOM = 256, WS_WINDOW_WIDE_ALL = 4096 };
 
 static int ws_window_compare(const void *a, const void *b)
@@ -60,7 +60,7 @@ struct ws_window *ws_window_of_tenant(struct ws_hub *hub, mesh_bytes subject)
     return ws_window_hold(hub, NULL, subject.len > 0 ? subject : mesh_str(""));
 }
 
-/* The reference must be released before the socket. */
+/* Returns a reference to the tenant's window for a room. It must be released before the socket. */
 static struct ws_window *ws_window_of_room(struct ws_socket *s, const struct ws_topic *topic)
 {
     return ws_window_hold(s->hub, s->tenant, topic->text);
@@ -105,7 +105,8 @@ static void ws_window_begin_call(struct ws_channel *c)
     c->socket->calls++;
 }
 
-/* The sockets that wait go before the channel's own. Ends with ws_socket_end_call. */
+/* Counts a call as answered. The sockets that wait for its windows continue first, and then the channel's own socket,
+ * through ws_socket_end_call. */
 static void ws_window_end_call(struct ws_channel *c)
 {
     struct ws_window *const windows[] = {c->window->tenant, c->window};
@@ -129,7 +130,7 @@ static void ws_channel_release(struct ws_channel *c)
 }
 
 /* Leaving an unanswered join frees its place in the windows, while its call may still be in a mailbox. So only a few
- * are left at once, and the others when they are answered. */
+ * such joins are left immediately, and the others once they are answered. */
 void ws_channel_detach(struct ws_channel *c)
 {
     struct ws_channel **link = &c->socket->channels;
@@ -186,7 +187,8 @@ static void ws_channel_refuse(struct ws_reply_to to, const char *reason, const c
 {
     refusal_log_note(&to.socket->server->refusals, "join or push", reason, message, NULL);
     LOCAL_BUF(response);
-    (void)mesh_build(&response, "%{reason: ~s, message: ~s}", reason, message); /* otherwise the status suffices */
+    /* If this fails, the reply has only its status, which suffices. */
+    (void)mesh_build(&response, "%{reason: ~s, message: ~s}", reason, message);
     ws_channel_reply(to, false, mesh_buf_term(&response));
 }
 
@@ -222,7 +224,7 @@ static void ws_channel_end(struct ws_channel *c, const char *event, const char *
 {
     ws_channel_detach(c);
     LOCAL_BUF(payload);
-    (void)mesh_build(&payload, "%{reason: ~s}", reason); /* otherwise the event suffices */
+    (void)mesh_build(&payload, "%{reason: ~s}", reason); /* if this fails, the event without a payload suffices */
     ws_channel_put_event(c, &c->join_ref, mesh_str(event), mesh_buf_term(&payload));
 }
 
@@ -315,7 +317,8 @@ static int ws_channel_open(struct ws_socket *s, const struct ws_message *m, cons
     return MESH_OK;
 }
 
-/* A client cannot tell phx_close for the old join from one for the new, unless it sees different join_refs. */
+/* Handles a join, which may replace an `old` one of the same topic. A client cannot tell phx_close for the old join
+ * from one for the new join, unless it sees different join_refs. */
 static void ws_channel_join(struct ws_reply_to to, const struct ws_message *m, struct ws_channel *old)
 {
     struct ws_socket *s = to.socket;

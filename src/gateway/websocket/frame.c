@@ -38,7 +38,8 @@ static uint64_t ws_reader_payload_bytes(const struct ws_reader *r)
     return len;
 }
 
-/* A length beyond all limits is shortened, since its frame is only skipped. */
+/* Records where the payload of the current frame begins and ends. A length beyond all limits is capped, since such a
+ * frame is only skipped. */
 static void ws_reader_expect(struct ws_reader *r, uint64_t len)
 {
     r->frame_at = r->len;
@@ -182,7 +183,7 @@ bool ws_reader_skip(struct ws_reader *r, mesh_bytes bytes)
 
 void ws_reader_release(struct ws_reader *r)
 {
-    if (r->head_len > 0) /* a fault within a frame */
+    if (r->head_len > 0) /* a fault has stopped the reader within a frame */
         return;
     if (ws_reader_opcode(r) >= WS_CLOSE && r->opcode != 0)
         r->len = r->frame_at;

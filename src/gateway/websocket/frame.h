@@ -31,7 +31,7 @@ struct ws_reader {
     uint32_t frame_at, frame_end; /* the place of the current frame's payload in data */
     uint32_t fragments;
     uint8_t head[WS_FRAME_MAX_HEAD_BYTES], head_len;
-    uint8_t opcode; /* of the incomplete message, or 0 */
+    uint8_t opcode; /* the opcode of the incomplete message, or 0 */
 };
 
 /* A complete message, a control frame, or a violation. */

@@ -11,8 +11,8 @@
 
 enum { WS_HANDSHAKE_KEY_BYTES = 16, WS_HANDSHAKE_KEY_CHARS = 24 };
 
-/* Returns the rest of the first item of a list, which may be NULL, that begins with the prefix; otherwise data is NULL.
- * `whole` skips the items that have a rest. */
+/* Finds the first item of a list that begins with the prefix, and returns the rest of that item. The result's data is
+ * NULL if there is no such item. The list may be NULL. With `whole`, only an item that equals the prefix matches. */
 static mesh_bytes ws_handshake_find(const char *list, const char *separators, const char *prefix, bool whole)
 {
     const size_t prefix_len = strlen(prefix);

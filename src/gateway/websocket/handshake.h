@@ -27,8 +27,8 @@ bool ws_handshake_is_same_origin(const struct http_request *request, const char 
  * rebinding gives a page such an origin too, but a page cannot remove User-Agent from a handshake. */
 bool ws_handshake_is_from_program(const struct http_request *request);
 
-/* Decodes the query parameter `subject`, without a NUL; *len is 0 if there is none. False: it is malformed or too long.
- */
+/* Decodes the query parameter `subject`, without a NUL; *len is 0 if there is none. Returns false if it is malformed or
+ * too long. */
 bool ws_handshake_subject(const struct http_request *request, char *subject, size_t size, size_t *len);
 
 #endif

@@ -9,7 +9,10 @@
 #include "gateway/http/stream.h"
 #include "gateway/websocket/state.h"
 
-enum { WS_HUB_KEPT_BYTES = 1 << 16 /* of scratch space */, WS_HUB_REPORT_STEPS = 1024 /* up to the limit */ };
+enum {
+    WS_HUB_KEPT_BYTES = 1 << 16, /* the most scratch space that a hub keeps between uses */
+    WS_HUB_REPORT_STEPS = 1024   /* a hub reports its queues when they change by this part of the limit */
+};
 
 _Static_assert(WS_RECHECK_MS / 1000 + 1 < WS_WHEEL_SLOTS, "the wheel holds the longest interval");
 
@@ -50,13 +53,14 @@ static bool ws_hub_report_queues(struct ws_hub *hub, size_t step)
     const size_t bytes = hub->loop->queued_bytes, limit = server->limits[WS_LIMIT_ALL_QUEUES];
     if (bytes < hub->reported_bytes + step && hub->reported_bytes < bytes + step)
         return false;
-    const size_t change = bytes - hub->reported_bytes; /* modular */
+    const size_t change = bytes - hub->reported_bytes; /* wraps around for a decrease */
     const size_t total = atomic_fetch_add_explicit(&server->queued_bytes, change, memory_order_relaxed) + change;
     hub->reported_bytes = bytes;
     return total > limit && bytes > limit / atomic_load_explicit(&server->hub_count, memory_order_relaxed);
 }
 
-/* The task runs in the next turn, when the kernel has taken what it can. */
+/* Reports the hub's queues, and posts a task to shed sockets if they are too large. That task runs in the next turn,
+ * after the kernel has taken what it can. */
 static void ws_hub_watch_queues(struct ws_hub *hub, size_t step)
 {
     if (!ws_hub_report_queues(hub, step) || hub->is_shedding)
@@ -81,19 +85,20 @@ static size_t ws_hub_weigh_tenants(struct ws_hub *hub)
     return most_bytes;
 }
 
-/* Returns 0 unless the socket's tenant has more than spared_bytes. */
+/* Returns how long a socket has had queued output, or 0 unless its tenant's queues take more than spared_bytes. */
 static uint64_t ws_hub_stall_ms(const struct ws_socket *s, uint64_t now_ms, size_t spared_bytes)
 {
     return stream_has_blocks(s->stream) && s->tenant->queued_bytes > spared_bytes ? now_ms - s->queued_ms : 0;
 }
 
-/* Considers the tenants with over half as much memory as the largest. Of their sockets, it closes those that have been
- * behind for over half as long as the worst, since a client that reads well may be receiving a large frame. */
+/* Closes slow sockets to free the memory of their queues. It considers only the tenants with over half as much memory
+ * as the largest. Of their sockets, it closes those that have been behind for over half as long as the worst one, since
+ * a client that reads well may just be receiving a large frame. */
 static void ws_hub_shed(struct ws_hub *hub)
 {
     const uint64_t now_ms = ws_hub_now_ms(hub);
     uint64_t worst_ms = 0;
-    ws_room_uncork_all(hub); /* a corked socket is not behind */
+    ws_room_uncork_all(hub); /* otherwise a corked socket would seem to be behind */
     stream_flush_all(hub->loop);
     if (!ws_hub_report_queues(hub, 0))
         return;
@@ -111,7 +116,8 @@ static void ws_hub_shed(struct ws_hub *hub)
     }
 }
 
-/* Each check schedules its socket again, possibly in the same slot. */
+/* Checks the sockets in one slot of the wheel. The slot is emptied first, because each check schedules its socket
+ * again, possibly in the same slot. */
 static void ws_hub_check(struct ws_hub *hub, struct ws_socket **slot)
 {
     hub->due = *slot;

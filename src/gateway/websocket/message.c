@@ -177,7 +177,7 @@ int ws_message_read(enum ws_version version, enum ws_opcode opcode, mesh_bytes b
                    : opcode == WS_TEXT     ? ws_message_read_text(bytes, term, message, reason)
                                            : ws_message_read_binary(bytes, term, message);
     if (rc == MESH_OK)
-        message->payload.owner = MESH_TERM_SOUND; /* a part of a sound term */
+        message->payload.owner = MESH_TERM_SOUND; /* the payload is a part of a term that is known to be valid */
     if (rc == MESH_OK || reason->text[0] != '\0')
         return rc;
     if (rc == MESH_EBADTERM)
@@ -303,7 +303,7 @@ static int ws_message_put_head(enum ws_version version, const struct ws_ref *joi
     return rc ? rc : convert_put_raw(out, ",");
 }
 
-/* binary: from ws_message_binary_of. */
+/* Appends a payload or a refusal. `binary` is the result of ws_message_binary_of for the value. */
 static int ws_message_put_value(bool ok, mesh_term value, mesh_bytes binary, mesh_buf *out)
 {
     if (binary.data != NULL)

@@ -21,7 +21,7 @@
 
 #include "gateway/websocket/frame.h"
 
-enum { WS_REF_MAX_BYTES = 64, WS_NAME_MAX_BYTES = 255 /* of a topic or event in a binary message */ };
+enum { WS_REF_MAX_BYTES = 64, WS_NAME_MAX_BYTES = 255 /* the limit for a topic or event in a binary message */ };
 
 enum ws_version { WS_VERSION_UNKNOWN, WS_VERSION_1, WS_VERSION_2 };
 
@@ -54,10 +54,10 @@ enum ws_version ws_message_version_of(mesh_bytes bytes);
 int ws_message_read(enum ws_version version, enum ws_opcode opcode, mesh_bytes bytes, mesh_buf *term,
                     struct ws_message *message, mesh_reason *reason);
 
-/* Replace the content of out with a message for a client, and set *opcode. An event's ref may be NULL, and its join_ref
- * is NULL in a broadcast. An empty or nil payload becomes {}, since clients cannot read null. A refusal that is neither
- * a map nor binary becomes {"reason": ...}. They recurse to the depth of the payload. Errors: those of
- * convert_write_plain, and MESH_ETOOBIG (a name is too long for a binary message). */
+/* Both functions replace the content of `out` with a message for a client, and set *opcode. An event's ref may be NULL,
+ * and its join_ref is NULL in a broadcast. An empty or nil payload becomes {}, since clients cannot read null. A
+ * refusal that is neither a map nor binary becomes {"reason": ...}. They recurse to the depth of the payload. Errors:
+ * those of convert_write_plain, and MESH_ETOOBIG (a name is too long for a binary message). */
 int ws_message_write_event(enum ws_version version, const struct ws_ref *join_ref, const struct ws_ref *ref,
                            mesh_bytes topic, mesh_bytes event, mesh_term payload, mesh_buf *out,
                            enum ws_opcode *opcode);

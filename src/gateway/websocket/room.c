@@ -20,40 +20,43 @@
 #include "gateway/websocket/state.h"
 
 enum {
-    WS_ROOM_RESERVE_PARTS = 8, /* one of which is the reserve of the backlog */
+    WS_ROOM_RESERVE_PARTS = 8, /* the reserve of the backlog is one of this many parts */
     WS_CORK_MIN_MEMBERS = 32,
-    WS_CORK_MEMBERS_PER_MS = 10, /* so a cork lasts at most as long as about ten writes to each member */
+    WS_CORK_MEMBERS_PER_MS = 10, /* a cork thus lasts at most as long as about ten writes to each member */
     WS_CORK_MAX_MS = 50,
-    WS_CORK_TAIL_MS = 2,      /* an event may follow the reply to its push */
-    WS_CORK_QUEUE_PARTS = 16, /* one of which corked frames may fill */
+    WS_CORK_TAIL_MS = 2,      /* a burst lasts this long after its last reply, since an event may follow that */
+    WS_CORK_QUEUE_PARTS = 16, /* corked frames may fill one of this many parts of a socket's queue */
 };
 
 struct ws_room {
     struct list groups;
-    _Atomic uint64_t burst_end_ms; /* relaxed; the hubs write it */
-    atomic_size_t refs;            /* the endpoint and each group; acq_rel orders their last uses before the free */
+    _Atomic uint64_t burst_end_ms; /* the time at which the current burst ends; relaxed, and written by the hubs */
+    /* The endpoint and each group hold a reference. Acquire-release orders their last uses before the free. */
+    atomic_size_t refs;
 };
 
 struct ws_group {
     struct ws_hub *hub;
     struct ws_room *room;
-    atomic_size_t backlog_bytes; /* relaxed */
+    atomic_size_t backlog_bytes; /* the group's own account for posted events; relaxed */
 
-    /* The callbacks only. */
+    /* Only the endpoint's callbacks use the following fields. */
     struct list in_room;
     size_t joins;
-    mesh_term state;        /* owned: the last presence_state, so that no other term gets its address */
-    atomic_size_t *account; /* its tenant's backlog_bytes; its own once it has had joins of two tenants */
-    bool has_gap;           /* all its joins are being ended, so they need no more events */
+    mesh_term state; /* the last presence_state; the group owns it, so that no other term gets its address */
+    /* The counter to which broadcasts are charged: the tenant's backlog_bytes, or the group's own once it has had joins
+     * of two tenants. */
+    atomic_size_t *account;
+    bool has_gap; /* all joins of the group are being ended, so they need no more events */
 
-    /* The hub only, which frees the group after the notice of its last join. */
+    /* Only the hub uses the following fields. It frees the group after the notice of its last join. */
     struct ws_member {
         struct ws_socket *socket;
         struct ws_channel *channel;
     } * members;
     uint32_t count, cap;
-    struct stream_block *state_frame; /* of a repeated presence_state, or NULL */
-    struct list corked;               /* in the hub */
+    struct stream_block *state_frame; /* the shared frame of a repeated presence_state, or NULL */
+    struct list corked;               /* the link in the hub's list of corked groups */
     uint64_t cork_end_ms;
     size_t corked_bytes;
 
@@ -66,12 +69,12 @@ struct ws_notice {
     struct loop_task task;
     struct ws_hub *hub;
     struct ws_channel *channel;
-    struct ws_group *group; /* of a broadcast or a state; for `ended`, the group to free */
+    struct ws_group *group; /* the group that gets a broadcast or a state; for `ended`, the group to free */
     mesh_join_end how;
     mesh_outcome outcome; /* owns its value, which is the reply or the payload */
-    const char *gap;      /* the reason, if the value is lost */
+    const char *gap;      /* if the value is lost, the reason for that */
     size_t backlog_bytes;
-    atomic_size_t *account; /* also counts backlog_bytes; its owner is freed by a later notice */
+    atomic_size_t *account; /* a further counter that includes backlog_bytes; its owner is freed by a later notice */
     uint8_t name_len;
     char name[];
 };
@@ -118,7 +121,7 @@ void ws_room_uncork_all(struct ws_hub *hub)
         ws_room_uncork(container_of(hub->corked.next, struct ws_group, corked));
 }
 
-/* Polls, because the burst may be that of another hub. */
+/* Uncorks the groups whose burst or time is over. It polls, because the burst may be on another hub. */
 static void ws_room_uncork_due(struct loop_task *task)
 {
     struct ws_hub *hub = container_of(task, struct ws_hub, uncork);
@@ -129,7 +132,7 @@ static void ws_room_uncork_due(struct loop_task *task)
         loop_delay(hub->loop, task);
 }
 
-/* Returns whether a broadcast of this size waits for more. */
+/* Returns whether a broadcast of this size is corked, so that it waits for further broadcasts. */
 static bool ws_room_cork(struct ws_group *g, size_t bytes)
 {
     struct ws_hub *hub = g->hub;
@@ -277,7 +280,7 @@ static void ws_notice_run_ended(struct loop_task *task)
 
 /* ---- On a worker ---- */
 
-/* An empty backlog takes an event of any size. */
+/* Whether the hub's backlog has room for an event of this account. An empty backlog takes an event of any size. */
 static bool ws_room_has_backlog_for(const struct ws_hub *hub, const atomic_size_t *account, size_t bytes)
 {
     const size_t limit = hub->server->limits[WS_LIMIT_BACKLOG];
@@ -288,7 +291,7 @@ static bool ws_room_has_backlog_for(const struct ws_hub *hub, const atomic_size_
     return backlog.total == 0 || shares_allow(&backlog, atomic_load_explicit(account, memory_order_relaxed), bytes);
 }
 
-/* An event has a name and an account, and counts toward the backlog. */
+/* Creates a notice for a hub. The notice of an event has a name and an account, and counts toward the backlog. */
 static struct ws_notice *ws_notice_create(struct ws_hub *hub, void (*run)(struct loop_task *task), mesh_bytes name,
                                           mesh_term value, atomic_size_t *account)
 {

@@ -16,8 +16,8 @@ enum {
     WS_BATCH_MS = 50,
     WS_BATCH_MIN = 100,
     WS_CLOSE_WAIT_MS = 30000,
-    WS_MAX_EVICTED = 256,  /* sockets that their hubs have not closed yet */
-    WS_SPARE_FILES = 4096, /* for HTTP connections, links between nodes and stores */
+    WS_MAX_EVICTED = 256,  /* the most evicted sockets that their hubs have not closed yet */
+    WS_SPARE_FILES = 4096, /* descriptors left for HTTP connections, links between nodes and stores */
 };
 
 #define WS_LIMITS_ROW(limit, name, standard, max) [limit] = {name, standard, max},
@@ -69,7 +69,7 @@ size_t ws_count(const struct ws_server *server)
 
 /* ---- Admission ---- */
 
-/* Requires the lock. */
+/* Returns the list in which a socket ranks, by the number of its tenant's sockets. Requires the lock. */
 static struct list *ws_server_rank_of(const struct ws_socket *s)
 {
     struct list *rank = s->server->ranks;
@@ -94,9 +94,10 @@ static struct ws_socket *ws_server_top_socket(struct ws_server *server)
     return NULL;
 }
 
-/* Frees a place for a tenant with `held` sockets, and returns the hub that must close its owner, or NULL. A reserve
- * would stay unused, or be used up for hours. The loser keeps at least as many sockets as the winner gets, so it cannot
- * win the place back. Requires the lock. */
+/* Evicts a socket of the largest tenant, to make room for a tenant with `held` sockets. Returns the hub that must close
+ * the evicted socket, or NULL if none may be evicted. A reserve would not work in place of eviction: it would stay
+ * unused, or be used up for hours. The loser keeps at least as many sockets as the winner gets, so it cannot win the
+ * place back. Requires the lock. */
 static struct ws_hub *ws_server_evict(struct ws_server *server, size_t held)
 {
     struct ws_socket *s = ws_server_top_socket(server);
@@ -130,7 +131,7 @@ static bool ws_server_refuse_at(struct ws_server *server, enum ws_limit limit, s
     return false;
 }
 
-/* Requires the lock. */
+/* Counts a new socket of the tenant `name`, or returns false with a refusal. Requires the lock. */
 static bool ws_server_admit(struct ws_server *server, mesh_bytes name, struct share **share, struct ws_hub **evicting,
                             struct http_refusal *refusal)
 {
@@ -353,7 +354,7 @@ void ws_drain(struct ws_server *server, uint32_t timeout_ms)
     }
 }
 
-/* The endpoint stays open if a loop does not respond, since that may still use it. */
+/* The endpoint stays open if a loop does not respond, since that loop may still use it. */
 void ws_close(struct ws_server *server)
 {
     ws_server_stop_admitting(server);

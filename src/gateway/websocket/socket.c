@@ -18,8 +18,8 @@
 enum {
     WS_SOCKET_CLOSE_MS = 2000,
     WS_SOCKET_SLOW_CLOSE_MS = 10000, /* more time for a client that is still receiving */
-    WS_SOCKET_ASKED_MS = 5000,       /* after a call, events count as a part of its answer */
-    WS_SOCKET_WAIT_MS = 5000,        /* of a message for its window */
+    WS_SOCKET_ASKED_MS = 5000,       /* for this long after a call, events count as a part of its answer */
+    WS_SOCKET_WAIT_MS = 5000,        /* the longest time that a message waits for room in its window */
     WS_SOCKET_MAX_DISCARDED_BYTES = 16 << 20,
     WS_SOCKET_BURST_S = 2,
     WS_SOCKET_EXCESS_FACTOR = 4, /* the rate of refused frames that is tolerated, as a multiple of the limit */
@@ -129,7 +129,8 @@ static bool ws_socket_is_full(const struct ws_socket *s)
     return stream_waiting_bytes(s->stream) > s->server->limits[WS_LIMIT_QUEUE];
 }
 
-/* An event does not say which call has caused it, and may follow the reply. */
+/* Whether output now counts as requested by the client. This is decided by time, because an event does not say which
+ * call has caused it, and may follow the reply. */
 static bool ws_socket_has_asked(const struct ws_socket *s, uint64_t now_ms)
 {
     return s->calls > 0 || now_ms < s->answered_ms + WS_SOCKET_ASKED_MS;
@@ -154,7 +155,8 @@ static inline void ws_socket_queue(struct ws_socket *s, struct stream_block *fra
     ws_hub_count(s->hub, WS_SENT);
 }
 
-/* A join's handler may broadcast its room's state, which the client has then asked for too. */
+/* Handles a broadcast for which the socket's queue has no room, usually by closing the socket. Each recent join excuses
+ * one such frame: its handler may broadcast the room's state, which the client has then asked for too. */
 static void ws_socket_overflow(struct ws_socket *s, struct stream_block *frame, uint64_t now_ms)
 {
     stream_send_early(s->stream);
@@ -207,7 +209,8 @@ void ws_socket_note_join(struct ws_socket *s)
 
 enum ws_pace { WS_PACE_ALLOWED, WS_PACE_OVER, WS_PACE_FLOOD };
 
-/* A leaky bucket, which is empty at *until_ns. Returns false, and adds nothing, if it is full. */
+/* Adds a cost to a leaky bucket, which will be empty at *until_ns. Returns false, and adds nothing, if the bucket is
+ * full. */
 static bool ws_socket_pay(uint64_t *until_ns, uint64_t now_ns, uint64_t cost_ns, uint64_t burst_ns)
 {
     if (*until_ns >= now_ns + burst_ns)
@@ -250,7 +253,7 @@ static void ws_socket_on_input(struct ws_socket *s, const struct ws_input *input
 {
     const uint64_t now_ms = ws_hub_now_ms(s->hub);
     const enum ws_pace pace = ws_socket_charge(s, now_ms);
-    enum { WS_INPUTS_PER_COUNT = 16 }; /* spares the other inputs a lock */
+    enum { WS_INPUTS_PER_COUNT = 16 }; /* inputs are counted in batches, since counting takes a lock */
     ws_hub_count(s->hub, WS_RECEIVED);
     if (++s->inputs % WS_INPUTS_PER_COUNT == 0)
         subjects_count(&s->server->busiest, s->identity->who.subject, WS_INPUTS_PER_COUNT);
@@ -409,7 +412,8 @@ static void ws_socket_schedule(struct ws_socket *s)
     ws_hub_schedule(s, s->phase == WS_CLOSING || s->expires_ms < due_ms ? s->expires_ms : due_ms);
 }
 
-/* A socket that waits for its calls cannot be heard, and a client that is still receiving may not have the ping yet. */
+/* Handles a client that has been silent for too long. Silence does not count while the socket waits for its calls,
+ * since it is not read then, or while the client is still receiving, since it may not have got the ping yet. */
 static void ws_socket_on_silence(struct ws_socket *s, uint64_t now_ms)
 {
     const bool is_receiving = stream_check_progress(s->stream), is_full = ws_socket_is_full(s);
@@ -428,7 +432,7 @@ void ws_socket_check(struct ws_socket *s)
     if (ws_socket_is_waiting(s) && now_ms >= s->paused_ms + WS_SOCKET_WAIT_MS)
         ws_socket_retry(s, WS_REFUSE_WAIT);
     else if (s->paused_ms != 0)
-        ws_socket_resume(s); /* broadcasts can keep a queue from getting empty */
+        ws_socket_resume(s); /* broadcasts can keep the queue from ever becoming empty */
     if (s->phase == WS_CLOSING) {
         if (now_ms >= s->expires_ms && stream_check_progress(s->stream))
             s->expires_ms = now_ms + WS_SOCKET_SLOW_CLOSE_MS;

@@ -19,9 +19,9 @@
 #include "gateway/http/stream.h"
 #include "gateway/websocket/server.h"
 
-enum { WS_WHEEL_SLOTS = 64 /* of one second each */, WS_RANKS = 32 };
+enum { WS_WHEEL_SLOTS = 64 /* each slot covers one second */, WS_RANKS = 32 };
 
-/* What happens to a join or push. */
+/* The decision whether a join or push is admitted or refused. */
 enum ws_verdict { WS_ADMIT, WS_REFUSE_RATE, WS_REFUSE_WAIT };
 
 enum ws_counter { WS_JOINED, WS_ENDED, WS_LOST, WS_RECEIVED, WS_SENT, WS_COUNTERS };
@@ -30,19 +30,20 @@ struct ws_server {
     mesh_node *node;
     uint32_t limits[WS_LIMITS_COUNT];
 
-    /* No other lock is taken under it, except by the node. */
+    /* This lock guards the following fields. No other lock is taken under it, except by the node. */
     pthread_mutex_t lock;
     bool is_stopping;
     mesh_endpoint *endpoint; /* opened for the first socket; constant while any hub may use it */
     struct ws_hub *hubs;
-    size_t peak;                 /* see ws_take_usage */
-    struct shares shares;        /* of the sockets that are not evicted */
-    struct list ranks[WS_RANKS]; /* sockets, by the logarithm of what their tenant had when they were ranked */
+    size_t peak;          /* the most sockets that were open at once; see ws_take_usage */
+    struct shares shares; /* each tenant's number of sockets, without the evicted ones */
+    /* The sockets, indexed by the logarithm of the number of sockets that their tenant had when they were ranked. */
+    struct list ranks[WS_RANKS];
 
-    /* Relaxed. */
+    /* The following atomics are relaxed. */
     atomic_size_t sockets;
     _Atomic enum ws_subjects subjects;
-    atomic_size_t hub_count, queued_bytes; /* the sum of the hubs' reported_bytes */
+    atomic_size_t hub_count, queued_bytes; /* the number of hubs, and the sum of their reported_bytes */
     _Atomic uint64_t reached[WS_LIMITS_COUNT], expired, opened;
     _Atomic uint64_t ahead_ms; /* added to the sockets' clock; only tests change it */
 
@@ -58,99 +59,107 @@ struct ws_hub {
     struct ws_hub *next;
     struct list evicted; /* sockets to close; guarded by the server's lock */
 
-    /* The loop's thread only. Each socket is in the wheel, at or before its next deadline. */
+    /* Only the loop's thread uses the following fields. Each socket is in the wheel, at or before its next deadline. */
     struct ws_socket *wheel[WS_WHEEL_SLOTS];
     struct ws_socket *due; /* the rest of the slot that is being swept */
     uint64_t swept_s;
-    void *tenants;                          /* their windows, in a tree of tsearch */
+    void *tenants;                          /* the windows of the tenants, in a tsearch tree */
     uint32_t left_joins;                    /* unanswered joins that were left since the last sweep */
-    bool is_closed;                         /* the endpoint may be gone */
+    bool is_closed;                         /* the hub is closed, so the endpoint may be gone */
     size_t reported_bytes;                  /* a recent value of loop->queued_bytes */
     bool is_shedding;                       /* a WS_ORDER_SHED is posted */
     struct list corked;                     /* groups that wait for the end of a burst */
-    struct loop_task uncork;                /* delayed while there are any */
+    struct loop_task uncork;                /* a task that stays delayed while any group is corked */
     mesh_buf input, output;                 /* scratch space for one message */
-    _Atomic uint64_t counters[WS_COUNTERS]; /* relaxed; other threads only read them */
+    _Atomic uint64_t counters[WS_COUNTERS]; /* relaxed statistics; other threads only read them */
 
-    /* Also written by workers. */
-    _Alignas(64) atomic_size_t backlog_bytes; /* relaxed; of the events that are posted */
-    atomic_size_t calls; /* the release decrement after a completion is posted pairs with ws_await_calls */
+    /* Workers also write the following fields. */
+    _Alignas(64) atomic_size_t backlog_bytes; /* the size of the events posted to this hub; relaxed */
+    /* The number of pending calls. Its release decrement, after a completion is posted, pairs with the load in
+     * ws_await_calls. */
+    atomic_size_t calls;
 };
 
 /* Counts a tenant's unanswered calls on one hub: all of them, or those to one room. */
 struct ws_window {
-    mesh_bytes name;          /* the subject or the address, which follows the struct */
+    mesh_bytes name;          /* the subject or the room's address; its bytes follow the struct */
     struct ws_window *tenant; /* for a room, the window of all calls; otherwise NULL */
-    struct list waiters;      /* sockets, oldest first */
+    struct list waiters;      /* the sockets that wait for room in this window, oldest first */
     uint32_t calls, refs;
 
-    /* Only in the window of all calls. */
-    void *rooms;                 /* a tree of tsearch */
-    size_t queued_bytes;         /* valid while the hub sheds */
-    atomic_size_t backlog_bytes; /* the tenant's part of the hub's; likewise written by workers */
+    /* The following fields are used only in the window of all of a tenant's calls. */
+    void *rooms;                 /* the tenant's windows for rooms, in a tsearch tree */
+    size_t queued_bytes;         /* the memory of the tenant's queues; valid only while the hub sheds sockets */
+    atomic_size_t backlog_bytes; /* the tenant's part of the hub's backlog_bytes; workers also write it */
 };
 
 enum ws_phase {
     WS_OPEN,
-    WS_FINISHING, /* reads nothing more, and closes when its calls are answered */
-    WS_CLOSING,   /* its close frame is queued, and it has no channels */
+    WS_FINISHING, /* the socket reads nothing more, and closes when its calls are answered */
+    WS_CLOSING,   /* the socket has queued its close frame, and has no channels */
 };
 
 struct ws_socket {
-    /* The fields of a delivery come first, to share a cache line. */
+    /* The fields that the delivery of a frame needs come first, to share a cache line. */
     struct stream *stream; /* NULL before the upgrade, and once closed */
     struct ws_hub *hub;
-    uint64_t expires_ms; /* of the token; when closing, of the wait for the client */
-    uint64_t queued_ms;  /* since when its queue has not been empty */
+    uint64_t expires_ms; /* when the token expires; while closing, when the wait for the client ends */
+    uint64_t queued_ms;  /* the time since which the output queue has not been empty */
     enum ws_phase phase;
     bool is_pinged, is_closed_by_client;
-    uint8_t inputs;      /* wraps; see ws_socket_on_input */
-    bool has_last_frame; /* closing: the client has answered the close frame */
+    uint8_t inputs;      /* the number of inputs, which wraps around; see ws_socket_on_input */
+    bool has_last_frame; /* while closing: the client has answered the close frame */
 
     struct ws_server *server;
     struct ws_identity *identity;
-    struct share *share; /* NULL once evicted; guarded by the server's lock */
-    struct list ranked;  /* in the server's ranks, or the hub's `evicted`; likewise */
+    struct share *share; /* the tenant's share of sockets, or NULL once evicted; guarded by the server's lock */
+    struct list ranked;  /* the link in the server's `ranks` or the hub's `evicted`; guarded by the same lock */
     struct ws_window *tenant;
-    struct list waiting;            /* in a full window, while the reader keeps the message */
-    struct ws_socket *next, **link; /* in the wheel */
+    struct list waiting;            /* the link in a full window's `waiters`; the reader keeps the message meanwhile */
+    struct ws_socket *next, **link; /* the links in a slot of the hub's wheel */
     struct ws_channel *channels;
-    enum ws_version version; /* of the handshake, or else of the first message; constant once there is a channel */
+    /* The protocol version, from the handshake or else from the first message. It is constant once there is a
+     * channel. */
+    enum ws_version version;
     uint32_t topics, calls;
-    uint32_t refs; /* the stream, and each channel that is not freed */
+    uint32_t refs; /* one for the stream, and one for each channel that is not freed */
     uint64_t opened_ms, heard_ms;
-    uint64_t answered_ms, joined_ms;         /* the end of its last call, and its last accepted join; or 0 */
-    uint64_t paused_ms;                      /* since when it has not been read, or 0 */
-    uint64_t paid_until_ns, excess_until_ns; /* when the rate has paid for the admitted frames, and for the others */
-    uint64_t spare_frames;                   /* what the rate has allowed during long pauses */
-    uint32_t fresh_joins;                    /* recent ones, each of which excuses one large broadcast */
+    /* The times at which the last call ended and the last join was accepted, or 0. */
+    uint64_t answered_ms, joined_ms;
+    uint64_t paused_ms; /* the time since which the socket has not been read, or 0 */
+    /* The times at which the leaky buckets of the rate limit will be empty: one for admitted frames, and one for
+     * refused frames. */
+    uint64_t paid_until_ns, excess_until_ns;
+    uint64_t spare_frames; /* extra frames that the rate limit allows after long pauses */
+    uint32_t fresh_joins;  /* the number of recent joins, each of which excuses one large broadcast */
     struct ws_reader reader;
     mesh_bytes waiting_payload;
     enum ws_opcode waiting_opcode;
     uint8_t *unread; /* input that waits for the end of a pause */
     uint32_t unread_at, unread_len;
-    size_t discarded; /* while closing */
+    size_t discarded; /* the bytes of input that were discarded while closing */
 };
 
 struct ws_channel {
     struct ws_socket *socket;
     struct ws_hub *hub;
 
-    /* The endpoint's callbacks only; the hub reads `group` after the task of `joined`. */
+    /* Only the endpoint's callbacks use these two fields, except that the hub reads `group` after the task of
+     * `joined`. */
     struct ws_group *group;
     bool has_gap;
 
-    /* The hub only. */
-    struct ws_channel *next; /* of the socket */
+    /* Only the hub uses the following fields. */
+    struct ws_channel *next; /* the next channel of the same socket */
     mesh_join *join;         /* NULL once the channel is detached from its socket */
     mesh_join *leaving;      /* the join of a detached channel, if it is left only once it is answered */
-    uint32_t place;          /* in the group */
-    uint32_t refs;           /* the endpoint until `ended`, and each push */
+    uint32_t place;          /* the channel's index among the members of its group */
+    uint32_t refs;           /* one for the endpoint until `ended`, and one for each push */
     bool is_pending, is_member;
-    uint16_t pushes, burst_pushes; /* unanswered: all, and those that continue a burst */
+    uint16_t pushes, burst_pushes; /* the unanswered pushes, and those among them that continue a burst */
     uint64_t pushed_ms;
 
-    /* Constant. */
+    /* The following fields are constant. */
     struct ws_window *window;
     struct ws_ref join_ref, ref;
     uint8_t topic_len;
@@ -190,7 +199,7 @@ void ws_server_remove(struct ws_socket *s);
 /* Returns the next socket that the hub must close for WS_LIMIT_SOCKETS, or NULL. */
 struct ws_socket *ws_server_take_evicted(struct ws_hub *hub);
 
-/* The context is the server. */
+/* Writes the metrics of the WebSockets. The context is the server. */
 void ws_server_write_metrics(void *context, FILE *to);
 
 /* ---- Defined in hub.c ---- */
@@ -198,17 +207,18 @@ void ws_server_write_metrics(void *context, FILE *to);
 enum ws_order { WS_ORDER_SWEEP, WS_ORDER_SHED, WS_ORDER_EVICT, WS_ORDER_FINISH, WS_ORDER_CLOSE };
 
 /* Makes the hub check its deadlines or its queues, close its evicted sockets, finish `count` sockets, or close them
- * all. Any thread. */
+ * all. Any thread may call it. */
 void ws_hub_order(struct ws_hub *hub, enum ws_order order, size_t count);
 
-/* Move a socket to the slot of a deadline, and take it out of the wheel. */
+/* ws_hub_schedule moves a socket to the slot of a deadline, and ws_hub_unschedule takes it out of the wheel. */
 void ws_hub_schedule(struct ws_socket *s, uint64_t due_ms);
 void ws_hub_unschedule(struct ws_socket *s);
 
 /* Returns a frame with one reference, or NULL if memory is exhausted. */
 struct stream_block *ws_hub_frame(struct ws_hub *hub, enum ws_opcode opcode, mesh_bytes payload);
 
-/* Like ws_hub_frame, for the message that was written to hub->output with this result. NULL after an error. */
+/* Like ws_hub_frame, for the message that was written to hub->output. `rc` is the result of that write; if it is an
+ * error, returns NULL. */
 struct stream_block *ws_hub_take_output(struct ws_hub *hub, int rc, enum ws_opcode opcode);
 
 /* ---- Defined in socket.c ---- */
@@ -271,14 +281,14 @@ void ws_window_release(struct ws_hub *hub, struct ws_window *w);
 
 int ws_room_open_endpoint(struct ws_server *server);
 
-/* Add a channel to its group's members, and remove it. The hub only. */
+/* These add a channel to its group's members, and remove it. Only the hub may call them. */
 void ws_room_add(struct ws_channel *c);
 void ws_room_remove(struct ws_channel *c);
 
-/* Notes that a burst of the channel's pushes continues, or has been answered. The hub only. */
+/* Notes that a burst of the channel's pushes continues, or has been answered. Only the hub may call it. */
 void ws_room_note_burst(const struct ws_channel *c, bool is_answered);
 
-/* Sends the events that wait for the end of a burst. The hub only. */
+/* Sends the events that wait for the end of a burst. Only the hub may call it. */
 void ws_room_uncork_all(struct ws_hub *hub);
 
 #endif

@@ -109,7 +109,8 @@ static void rules_links(struct findings *f, const struct survey *s, size_t i)
     view_fini(&peers);
 }
 
-/* Names this node's peers that the survey lacks, because the node that was asked for the list has no link to them. */
+/* Reports the i-th node's peers that the survey lacks, because the node that was asked for the list has no link to
+ * them. */
 static void rules_unlisted_peers(struct findings *f, const struct survey *s, size_t i)
 {
     struct culprit c = {.node = s->info.nodes[i].name};
@@ -133,7 +134,8 @@ static void rules_views(struct findings *f, const struct survey *s, size_t i)
                          FINDINGS_LOGGED(survey_reply(&s->vitals, i), "view of Elixir Mesh node differs").text);
 }
 
-/* Names the nodes that discovery lists in vain, unless the survey has them or another finding explains it. */
+/* Reports the nodes that discovery lists but that cannot be reached, unless the survey has them or another finding
+ * explains their absence. */
 static void rules_missing(struct findings *f, const struct survey *s, size_t i)
 {
     struct culprit c = {.node = s->info.nodes[i].name};
@@ -150,7 +152,8 @@ static void rules_missing(struct findings *f, const struct survey *s, size_t i)
                          findings_time(since_ms).text, FINDINGS_TEXT(why));
 }
 
-/* Reports the other causes that keep nodes apart. A node that is alone is explained by a finding about its peer. */
+/* Reports the other causes that keep nodes apart. A node that is alone is not reported if a finding about its peer
+ * already explains that. */
 static void rules_apart(struct findings *f, const struct survey *s, size_t i)
 {
     const struct culprit node = {.node = s->info.nodes[i].name};
@@ -178,8 +181,8 @@ static void rules_apart(struct findings *f, const struct survey *s, size_t i)
 /* ---- Clocks ---- */
 
 struct rules_clock {
-    int64_t offset_ms; /* from the monotonic clock of the program that asks */
-    const char *node;  /* NULL: that program's own wall clock */
+    int64_t offset_ms; /* the clock's offset from the monotonic clock of the program that asks */
+    const char *node;  /* the clock's node, or NULL for that program's own wall clock */
 };
 
 static int rules_compare_clocks(const void *x, const void *y)
@@ -233,7 +236,8 @@ static void rules_note(struct rules_facts *facts, struct rules_fact fact)
     facts->at[facts->count++] = fact;
 }
 
-/* A program that contains the library is compared with those of its name and release. */
+/* Records the builds that a node reports. A program that contains the library is compared only with programs of the
+ * same name and release. */
 static void rules_note_builds(struct rules_facts *facts, const char *node, mesh_term builds)
 {
     struct rules_fact fact = {FINDING_BUILDS_DIFFER, .node = node};

@@ -20,7 +20,8 @@ enum {
     FINDINGS_WHAT_SIZE = 1400,
     FINDINGS_WORD_MAX = 256,
     FINDINGS_OTHERS_SHOWN = 3,
-    FINDINGS_CAUSES_MAX = 256, /* of a kind; a further one is counted each time that it is reported */
+    /* The causes remembered for each kind; a further one is counted each time it is reported. */
+    FINDINGS_CAUSES_MAX = 256,
 };
 
 #define FINDINGS_LEVEL_ERROR "error"
@@ -36,16 +37,16 @@ static const struct finding_def {
 struct finding {
     struct culprit culprit; /* points into the survey */
     char who[FINDINGS_WHO_SIZE], what[FINDINGS_WHAT_SIZE];
-    const char **nodes; /* that have reported it */
+    const char **nodes; /* the nodes that have reported this finding */
     size_t node_count, node_capacity;
 };
 
 struct findings {
     struct findings_of_kind {
-        size_t count; /* may exceed both arrays */
+        size_t count; /* the number of findings of this kind, which may exceed the size of both arrays */
         uint64_t causes[FINDINGS_CAUSES_MAX];
         struct finding kept[FINDINGS_PER_KIND_MAX];
-    } * of_kind[FINDING_KINDS]; /* NULL: there is none */
+    } * of_kind[FINDING_KINDS]; /* NULL for a kind without findings */
 };
 
 /* ---- For the rules ---- */
@@ -182,7 +183,8 @@ static void findings_name(const struct culprit *c, char who[FINDINGS_WHO_SIZE])
         (void)findings_append(who, FINDINGS_WHO_SIZE, mesh_str("..."));
 }
 
-/* The rules take one node after the other, so only the last one can repeat. */
+/* Adds a reporting node to a finding. The rules handle one node after the other, so only the last node in the list can
+ * be a duplicate. */
 static void findings_add_node(struct finding *one, const char *node)
 {
     if (node == NULL || (one->node_count > 0 && strcmp(one->nodes[one->node_count - 1], node) == 0))
@@ -218,8 +220,8 @@ void findings_add(struct findings *f, enum finding_kind kind, struct culprit cul
 
 /* ---- The result ---- */
 
-/* Appends a space and a word for a shell. False: it is missing, too long or not printable, or would be taken as a flag.
- */
+/* Appends a space and a word, quoted for a shell. Returns false if the word is missing, too long or not printable, or
+ * would be taken as a flag. */
 static bool findings_put_word(mesh_bytes word, char **end)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/@+";
@@ -234,7 +236,8 @@ static bool findings_put_word(mesh_bytes word, char **end)
     return true;
 }
 
-/* Fills in a kind's command. One that cannot name its culprit becomes `mesh log`. */
+/* Fills the culprit into the command that a kind of finding suggests. A command that cannot name its culprit becomes
+ * `mesh log`. */
 static void findings_write_command(const char *command, const struct culprit *c, char *out)
 {
     const char *node = strstr(command, " NODE"), *who = strstr(command, " WHO");
@@ -301,8 +304,8 @@ static int findings_build_one(const struct finding_def *def, const struct findin
                            (uint64_t)of_kind);
 }
 
-/* Reports the first query of a node that has failed, unless the node is leaving. Returns whether it lacks a function.
- */
+/* Reports the first query of a node that has failed, unless the node is leaving. Returns whether the node lacks one of
+ * the survey's functions. */
 static bool findings_check_replies(struct findings *f, const struct survey *s, size_t i)
 {
     const mesh_bytes state = survey_state(s, i);

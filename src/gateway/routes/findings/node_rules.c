@@ -8,7 +8,7 @@
 
 enum {
     RULES_SLOW_STORE_MS = 2000,
-    RULES_SLOW_COMMIT_MS = 500, /* a call may wait for two */
+    RULES_SLOW_COMMIT_MS = 500, /* the mean commit time that counts as slow; a call may wait for two commits */
     RULES_SLOW_COMMITS_MIN = 3,
     RULES_SLOW_CALLS_MIN = 5,
     RULES_SLOW_CALLS_ONE_IN = 10,
@@ -17,7 +17,7 @@ enum {
     RULES_REFUSALS_MIN = 5,
     RULES_REFUSED_ONE_IN = 5,
     RULES_STORM_MIN = 50,
-    RULES_SOCKETS_PER_EXCESS = 1000, /* one slow or greedy client among so many is ordinary */
+    RULES_SOCKETS_PER_EXCESS = 1000, /* one slow or greedy client among this many sockets is ordinary */
 };
 
 /* ---- State and store ---- */
@@ -76,7 +76,8 @@ static void rules_state(struct findings *f, const struct survey *s, size_t i, st
         rules_unready(f, vitals, node, state, why, names_store ? unsaved : "");
 }
 
-/* Returns the number of states that it has reported, so that a failed last save gets no second finding. */
+/* Reports the data that a node has lost. Returns the number of lost states among it, so that a failed last save gets no
+ * second finding. */
 static uint64_t rules_lost_data(struct findings *f, mesh_term vitals, struct culprit node)
 {
     uint64_t count, ago_ms, states = 0;

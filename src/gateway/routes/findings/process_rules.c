@@ -21,7 +21,7 @@ enum {
     RULES_SLOW_MS = 100,
     RULES_SLOW_TOTAL_MS = 500, /* a single slow start is no finding */
     RULES_WAIT_MS = 2000,
-    RULES_WAITS_MAX = 512,    /* for the cluster; following them takes quadratic time */
+    RULES_WAITS_MAX = 512,    /* the most waits examined in the cluster; following them takes quadratic time */
     RULES_WAIT_ID_BYTES = 64, /* nodes truncate the id of a callee to this */
 };
 
@@ -252,8 +252,8 @@ static bool rules_next_hot(struct item_cursor *at, const char *node, struct rule
                       &c->capability, &c->module, &c->id, &c->is_truncated, &hot->messages, &hot->mean_ns) == MESH_OK;
 }
 
-/* Skew alone is ordinary, and so is an application with few ids. An id is hot if it nears what one process can do, or
- * if it stands far above many others of its node. */
+/* Reports a node's hot ids. Skewed load alone is ordinary, and so is an application with few ids. An id is hot if it
+ * nears the capacity of one process, or if it has far more load than many other ids of its node. */
 static void rules_hot_ids(struct findings *f, const char *node, mesh_term report)
 {
     uint64_t window_ms, total, tenth = 0, listed = 0;
@@ -287,7 +287,7 @@ static void rules_hot_ids(struct findings *f, const char *node, mesh_term report
 
 /* Each process waits for at most one other, so a chain ends in a process that waits for no process, or in a cycle. */
 struct rules_wait {
-    struct culprit caller, callee; /* one that is no process has no module */
+    struct culprit caller, callee; /* a party that is not a process has no module */
     mesh_bytes on;
     uint64_t since_ms;
     const struct rules_wait *next, *last; /* the callee's own wait, and the last wait of the chain */
@@ -368,7 +368,7 @@ static void rules_waits(struct findings *f, const struct survey *s)
 {
     struct rules_wait *all = must_calloc(RULES_WAITS_MAX, sizeof *all);
     size_t count = 0;
-    for (size_t i = 0; i < s->waits.count; i++) { /* a node lists its longest first */
+    for (size_t i = 0; i < s->waits.count; i++) { /* each node lists its longest waits first */
         const size_t share = count + (RULES_WAITS_MAX - count) / (s->waits.count - i);
         struct item_cursor at = findings_list(survey_reply(&s->waits, i), "waits");
         for (mesh_term item; count < share && items_next(&at, &item);)

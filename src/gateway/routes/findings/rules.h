@@ -1,4 +1,4 @@
-/* What the rules of the findings share. */
+/* The types and helpers that the rules of the findings share. */
 #ifndef GATEWAY_ROUTES_FINDINGS_RULES_H
 #define GATEWAY_ROUTES_FINDINGS_RULES_H
 
@@ -14,17 +14,19 @@ enum finding_kind {
 };
 
 enum {
-    RULES_EVENT_MS = 900000, /* for which a serious event remains a finding */
+    RULES_EVENT_MS = 900000, /* how long a serious event remains a finding */
     RULES_CLOCK_MS = 15000,  /* a smaller difference between clocks may be the delay of a reply */
 };
 
-/* Whom a finding is about. The texts may contain any bytes. */
+/* The subject of a finding. The texts may contain any bytes. */
 struct culprit {
-    const char *node;                  /* the node that has reported it, or NULL */
-    mesh_bytes name;                   /* if it is neither that node nor a process or module */
+    const char *node;                  /* the node that has reported the finding, or NULL */
+    mesh_bytes name;                   /* the culprit's name, if it is neither that node nor a process or module */
     mesh_bytes capability, module, id; /* a process, or without id.data a module */
-    bool is_truncated;                 /* the id is only a beginning */
-    uint64_t cause;                    /* from findings_cause; 0: the culprit, unless it is a node, and the text */
+    bool is_truncated;                 /* `id` has only the beginning of the id */
+    /* Identifies equal findings; set by findings_cause. If it is 0, the cause consists of the finding's text and of the
+     * culprit, unless that is a node. */
+    uint64_t cause;
 };
 
 struct findings;

@@ -8,7 +8,7 @@
 #include "base/util/durations.h"
 #include "base/util/os/os_clock.h"
 
-enum { SURVEY_STORE_MS = 2000 }; /* further time for a function that reads the store */
+enum { SURVEY_STORE_MS = 2000 }; /* the extra time for a function that reads the store */
 
 #define SURVEY_ROW(function, reads_store) {#function, offsetof(struct survey, function), reads_store},
 static const struct {

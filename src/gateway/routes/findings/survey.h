@@ -31,7 +31,8 @@
 struct survey {
 #define SURVEY_FIELD(function, reads_store) struct view function;
     SURVEY_FUNCTIONS(SURVEY_FIELD)
-    int64_t clock_offset_ms; /* of this program's wall clock from the at_ns of the replies */
+    /* The offset of this program's wall clock from the monotonic clock of the replies' at_ns. */
+    int64_t clock_offset_ms;
 };
 
 /* Calls the nodes that the caller has listed in survey->info, with the request's function and arguments replaced. A

@@ -20,7 +20,7 @@ enum { METRICS_MAX_CAPABILITIES = 64, METRICS_MAX_MODULES = 128, METRICS_MAX_LIM
 enum { METRICS_MAX_FILES = 64, METRICS_MAX_DISCARDS = 128 };
 
 struct metrics_times {
-    bool known; /* this node has the capability or has called it */
+    bool known; /* this node has the capability, or has called a process of it */
     mesh_times handlers, calls;
 };
 
@@ -45,8 +45,8 @@ struct metrics {
     bool in_cluster;
     mesh_store_stats store;
     bool has_store;
-    mesh_letter_stats letters; /* counted_ms 0: unknown */
-    mesh_table_stats tables;   /* likewise */
+    mesh_letter_stats letters; /* unknown if its counted_ms is 0 */
+    mesh_table_stats tables;   /* also unknown if its counted_ms is 0 */
     mesh_trace_stats spans;
     struct metrics_limit limits[METRICS_MAX_LIMITS];
     mesh_discard discards[METRICS_MAX_DISCARDS];
@@ -68,7 +68,7 @@ void metrics_fini(struct metrics *metrics);
 void metrics_write_metrics(const struct metrics *metrics, const uint64_t requests[METRICS_STATUSES], uint64_t rejected,
                            FILE *to);
 
-/* Names and values of labels, in turn. A label whose value is NULL is left out. */
+/* Builds a list of alternating label names and values. A label whose value is NULL is left out. */
 #define METRICS_LABELS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 /* Writes the HELP and TYPE lines. Here and below, the name of a metric lacks "mesh_". */

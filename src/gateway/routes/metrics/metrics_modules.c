@@ -13,7 +13,7 @@ static const struct stat_def metrics_module_counters[] = {
              "Handlers of a module that failed on a post, returned post, reminder or outcome of a fetch."),
 };
 
-/* The entry without names is always written. */
+/* Whether an entry is within the limit on modules. The entry without names is always written. */
 static bool metrics_module_is_written(const mesh_module_stats_list *list, size_t i)
 {
     return i < METRICS_MAX_MODULES || list->entry[i].module == NULL;
@@ -24,7 +24,7 @@ static const char *metrics_name_or_empty(const char *name)
     return name != NULL ? name : "";
 }
 
-/* error may be NULL. */
+/* Writes one sample of a module's metric. The label `error` is left out if it is NULL. */
 static void metrics_put_module(FILE *to, const char *metric, const mesh_module_stats *s, const char *error,
                                uint64_t value)
 {
