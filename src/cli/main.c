@@ -105,7 +105,8 @@ static void main_reap(pid_t command)
             _exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
 }
 
-/* A terminal signals the whole process group, as for Ctrl-C. Only its hangup goes to the session's leader alone. */
+/* Whether the command has already received a signal itself. A terminal signals the whole process group, as for Ctrl-C.
+ * Only its hangup goes to the session's leader alone. */
 static bool main_has_reached_command(const siginfo_t *info)
 {
     return info->si_code == SI_KERNEL && info->si_signo != SIGHUP;

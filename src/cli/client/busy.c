@@ -93,7 +93,7 @@ static bool cli_busy_is_shown(const struct busy_row *r)
     return r->stuck || cli_busy_weight_of(r) >= SHOWN_PERMILLE;
 }
 
-/* The margin is 25 % plus one percentage point. */
+/* Whether `a` is busier than `b` by a margin of 25 % plus one percentage point. Stuck processes need no margin. */
 static bool cli_busy_is_clearly_busier(const struct busy_row *a, const struct busy_row *b)
 {
     if (a->stuck || b->stuck)
@@ -164,14 +164,14 @@ struct columns *busy_table(const struct busy_rows *rows, bool full)
 
 enum { HOT_SHOWN_MAX = 5, HOT_SHOWN_TENTHS = 100, HOT_SHOWN_NS = 1000000 };
 
-/* The views point into the reply. */
+/* One id of a report. Its texts point into the reply. */
 struct cli_hot_row {
     const char *node;
     mesh_bytes capability, module, id;
     bool truncated;
     uint64_t rate_tenths, mean_ns, max_ns;
-    uint64_t rank; /* rate_tenths or mean_ns */
-    size_t place;  /* in the replies; breaks ties */
+    uint64_t rank; /* the sort key: rate_tenths or mean_ns */
+    size_t place;  /* the row's position in the replies, which breaks ties */
 };
 
 struct cli_hot_rows {

@@ -7,13 +7,13 @@
 /* One process, or all tasks of a node. The fields point into the reply. */
 struct busy_row {
     const char *node;
-    mesh_bytes capability, module; /* NULL data for tasks */
+    mesh_bytes capability, module; /* their data is NULL in the row of tasks */
     mesh_bytes id;
     uint64_t core_permille, mailbox, max_mailbox, handler_ms;
     bool stuck;
 };
 
-/* A zeroed struct is an empty list. */
+/* A list of rows. A zeroed struct is an empty list. */
 struct busy_rows {
     struct busy_row *row;
     size_t count, capacity;
@@ -28,7 +28,7 @@ void busy_fini(struct busy_rows *rows);
  * another only if it is clearly busier. */
 void busy_stabilize(struct busy_rows *rows, const struct busy_rows *before);
 
-/* `full`: include all columns, for JSON. */
+/* Returns the rows as a table. With `full`, it includes all columns, for JSON. */
 struct columns *busy_table(const struct busy_rows *rows, bool full);
 
 enum hot_list { HOT_MOST_CALLED, HOT_SLOWEST };

@@ -33,7 +33,7 @@ void client_fini(struct client *c)
 
 /* ---- Command line ---- */
 
-/* An absent text, NULL, fits too. */
+/* Whether a text has 1 to max_bytes bytes. An absent text, NULL, is also accepted. */
 static bool client_fits(const char *text, size_t max_bytes)
 {
     return text == NULL || (text[0] != '\0' && strlen(text) <= max_bytes);
@@ -210,7 +210,7 @@ static int client_compare_nodes(const void *a, const void *b)
     return strcmp(((const struct view_node *)a)->name, ((const struct view_node *)b)->name);
 }
 
-/* The nodes must have no replies yet. */
+/* Sorts a view by node name. The nodes must have no replies yet. */
 static void client_sort_view(struct view *view)
 {
     qsort(view->nodes, view->count, sizeof *view->nodes, client_compare_nodes);

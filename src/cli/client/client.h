@@ -26,16 +26,16 @@ struct failure {
 };
 
 enum { CLIENT_TIMEOUT_MS = 5000, CLIENT_TIMEOUT_MAX_MS = 3600000 };
-enum { CLIENT_REASON_SIZE = 256 }; /* an error has this much of the text of a node's reason */
+enum { CLIENT_REASON_SIZE = 256 }; /* the most bytes of a node's reason that an error message includes */
 
 struct client {
     const struct command *command;
     struct resolved resolved;
     bool json;
-    const char *node_name;  /* of --node, or NULL */
-    const char *store_name; /* of --store, or NULL */
+    const char *node_name;  /* the value of --node, or NULL */
+    const char *store_name; /* the value of --store, or NULL */
     mesh_store *store;      /* opened by client_connect */
-    uint32_t timeout_ms;    /* per request */
+    uint32_t timeout_ms;    /* the timeout of each request */
     char target[MESH_NAME_SIZE];
     mesh_node *node; /* the hidden node; NULL until client_connect */
     struct failure failure;
@@ -52,7 +52,8 @@ void client_fini(struct client *c);
 /* Validates the names of a process. Each may be NULL. */
 int client_check_process(const struct client *c, const char *capability, const char *module, const char *id);
 
-/* Starts the hidden node, connects to the target, and verifies that it is a C node. Or opens the store. */
+/* Starts the hidden node, connects to the target, and verifies that it is a C node. With --store, it opens the store
+ * instead. */
 int client_connect(struct client *c);
 
 /* ---- After client_connect ---- */

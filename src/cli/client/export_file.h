@@ -16,30 +16,30 @@
 
 /* ---- Writing ---- */
 
-/* The caller checks the stream for errors. */
+/* These write the first and the last line of an export. The caller checks the stream for errors. */
 void export_file_write_header(FILE *to);
 void export_file_write_end(FILE *to, uint64_t records);
 
-/* `line` is a buffer for reuse. Errors: those of convert_write_exact. */
+/* Writes one record as a line. `line` is a scratch buffer that can be reused. Errors: those of convert_write_exact. */
 int export_file_write_record(FILE *to, mesh_term record, mesh_buf *line);
 
 /* ---- Reading ---- */
 
 struct export_reader {
     FILE *from;
-    bool edited;       /* the frame may be missing, and its count wrong */
+    bool edited;       /* the header and the end may be missing, and the count of records wrong */
     uint64_t line;     /* the number of the last line read */
-    uint64_t bytes;    /* read so far */
-    uint64_t records;  /* since the last header */
-    bool has_content;  /* a line was not blank */
+    uint64_t bytes;    /* the bytes read so far */
+    uint64_t records;  /* the records read since the last header */
+    bool has_content;  /* a line that is not blank has been read */
     bool in_frame;     /* a header has been read, and its end has not */
-    bool miscounted;   /* an end has been refused for its count */
-    uint64_t cut_line; /* with `edited`: where an end was last found missing; 0: nowhere */
+    bool miscounted;   /* an end line was refused because its count of records is wrong */
+    uint64_t cut_line; /* with `edited`: the last line at which an end was found missing, or 0 */
     mesh_buf text, term;
-    mesh_reason why; /* of an error, beginning with its line if it has one; else "" */
+    mesh_reason why; /* the reason for an error, beginning with its line number if it has one; or "" */
 };
 
-/* Borrows the stream. */
+/* Initializes a reader, which borrows the stream. */
 void export_reader_init(struct export_reader *r, FILE *from, bool edited);
 void export_reader_fini(struct export_reader *r);
 

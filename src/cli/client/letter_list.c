@@ -93,7 +93,7 @@ static void letter_list_put_age(struct columns *t, mesh_term age_ms, bool json)
         columns_text(t, mesh_str(letter_list_duration((uint64_t)ms, text)));
 }
 
-/* CAPABILITY/MODULE/ID, or in JSON an object. */
+/* Appends a letter's receiver: as CAPABILITY/MODULE/ID, or in JSON as an object. */
 static void letter_list_put_receiver(struct columns *t, mesh_term to, bool json)
 {
     mesh_bytes names[3];
@@ -128,7 +128,7 @@ static void letter_list_put_payload(struct columns *t, const struct listed_lette
         columns_text(t, mesh_buf_bytes(&text));
     } else {
         const size_t len = strlen(mesh_inspect_text(l->payload, start, LETTER_LIST_PAYLOAD_SIZE));
-        if (len + 4 >= LETTER_LIST_PAYLOAD_SIZE) /* within a character of the limit */
+        if (len + 4 >= LETTER_LIST_PAYLOAD_SIZE) /* the text is within one character of the limit */
             memcpy(start + len, rest, sizeof rest);
         columns_text(t, mesh_str(start));
     }

@@ -16,7 +16,7 @@ struct listed_letter {
     mesh_bytes kind, capability, module, id, name, status, reason;
     uint32_t attempts;
     mesh_term age_ms, to, payload, ref, receiver_ref;
-    const char *result; /* of the command's action on it */
+    const char *result; /* the result of the command's action on this letter */
 };
 
 /* A zeroed list is empty. */
@@ -31,7 +31,7 @@ void letter_list_fini(struct letter_list *list);
 /* Appends a copy of a Letter. Returns NULL if it is malformed. The result is valid until the next addition. */
 struct listed_letter *letter_list_add(struct letter_list *list, mesh_term letter, const struct stores_store *store);
 
-/* Likewise for an element of mesh_admin:quarantined(), as a letter of the kind "quarantine". */
+/* Like letter_list_add, for an element of mesh_admin:quarantined(), as a letter of the kind "quarantine". */
 struct listed_letter *letter_list_add_quarantine(struct letter_list *list, mesh_term quarantined);
 
 /* Removes the letter that was added last. */
@@ -39,7 +39,7 @@ void letter_list_pop(struct letter_list *list);
 
 struct letter_format {
     bool json;
-    bool results; /* add that column */
+    bool results; /* add a column with the result of each action */
     bool whole;   /* do not shorten payloads; implied by json */
 };
 

@@ -21,7 +21,7 @@ static bool report_put_text(struct columns *t, mesh_term value)
     return true;
 }
 
-/* Also accepts an atom, and nil for none. */
+/* Like report_put_text, but also accepts an atom, and nil for no value. */
 static bool report_put_name(struct columns *t, mesh_term value)
 {
     mesh_bytes name;
@@ -84,8 +84,10 @@ static bool report_put_texts(struct columns *t, mesh_term list)
 /* A list of columns ends with an entry without a heading. */
 struct report_column {
     const char *heading;
-    const char *key;                                 /* in the row's map; NULL: `put` gets the whole map */
-    bool (*put)(struct columns *t, mesh_term value); /* NULL: the report appends the cell, before or after the others */
+    /* The cell's key in the row's map; if NULL, `put` gets the whole map. */
+    const char *key;
+    /* If NULL, the report itself appends the cell, before or after the others. */
+    bool (*put)(struct columns *t, mesh_term value);
 };
 
 enum { REPORT_COLUMNS_MAX = STAT_DEFS_COUNT + 2 };
@@ -361,7 +363,7 @@ struct report_wait {
     mesh_term row;
     mesh_bytes id;
     uint64_t since_ms;
-    double began_ms; /* on the local clock; a double because since_ms is untrusted */
+    double began_ms; /* the start on the local clock; a double, because since_ms is untrusted */
 };
 
 struct report_waits {

@@ -362,7 +362,7 @@ static int client_choose_node(struct client *c)
     if (means_dev && state == DEV_FOLDER_SERVING) {
         settings_fini(&r->settings);
         settings_merge(&r->settings, &dev);
-        r->file = DEV_FOLDER_SETTINGS; /* for errors */
+        r->file = DEV_FOLDER_SETTINGS; /* errors name this file as the source */
     }
     settings_fini(&dev);
     if (means_dev && state == DEV_FOLDER_STARTING)

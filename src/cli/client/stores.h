@@ -6,7 +6,7 @@
 #include "cli/client/client.h"
 
 struct stores_store {
-    const char *node; /* the first that has it */
+    const char *node; /* the first node that has this store */
     mesh_bytes label;
     bool has_module; /* one of its nodes has the capability and module that stores_find was given */
 };
@@ -15,8 +15,8 @@ struct stores {
     struct view view; /* the replies of mesh_admin:store */
     struct stores_store *all;
     size_t count;
-    const char *any_node; /* one that has replied */
-    size_t silent;        /* C nodes that have failed to reply */
+    const char *any_node; /* any node that has replied */
+    size_t silent;        /* the number of C nodes that have failed to reply */
 };
 
 /* Asks all nodes. capability and module may both be NULL. Fails only if no node replies; stores_report names the

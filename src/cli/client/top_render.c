@@ -31,7 +31,7 @@ void top_sample_fini(struct top_sample *sample)
 void top_sample_finish(struct top_sample *now, const struct top_sample *before)
 {
     if (!busy_read(&now->busiest, &now->survey.busy))
-        busy_fini(&now->busiest); /* reply from another version */
+        busy_fini(&now->busiest); /* the reply is from another version, and cannot be read */
     busy_stabilize(&now->busiest, &before->busiest);
     if (findings_build(&now->survey, &now->findings) != MESH_OK)
         abort();
@@ -43,7 +43,7 @@ int64_t render_rate(uint64_t before, uint64_t before_ns, uint64_t now, uint64_t 
         return -1;
     const double tenths = (double)(now - before) * 1e10 / (double)(now_ns - before_ns) + 0.5;
     if (tenths < 1)
-        return now > before; /* a rare error must not read as none */
+        return now > before; /* a rare error must not be shown as a rate of 0 */
     return tenths < 1e15 ? (int64_t)tenths : -1;
 }
 
@@ -122,8 +122,8 @@ static const char *render_state_of(const struct survey *s, size_t i, bool known)
     return info->beam ? "connected" : info->gone ? "gone" : state != NULL ? state : "no answer";
 }
 
-/* Columns by importance; a narrow window shows the first ones. `per`: divisor for text output. `rate`: the field is a
- * counter, shown per second. */
+/* The columns in order of importance; a narrow window shows only the first ones. `per` is the divisor for text output.
+ * `rate` marks a counter, which is shown per second. */
 static const struct render_field {
     const char *heading, *key;
     size_t at;
@@ -177,7 +177,8 @@ static void render_put_field(struct columns *t, const struct render_field *f, co
         columns_number(t, shown);
 }
 
-/* `count` includes the RENDER_FIXED text columns. `full`: use JSON keys and raw units. */
+/* Builds the table of nodes with `count` columns, including the RENDER_FIXED text columns. With `full`, it uses the
+ * JSON keys and raw units. */
 static struct columns *render_table_of_nodes(const struct top_sample *before, const struct top_sample *now,
                                              size_t count, bool full)
 {

@@ -9,9 +9,9 @@
 #include "cli/text/terminal.h"
 
 struct transfer_run {
-    const struct client *client; /* for errors; it is never connected */
-    const char *id;              /* of --id, or NULL */
-    const char *file;            /* NULL: standard input or output */
+    const struct client *client; /* used only to print errors; it is never connected */
+    const char *id;              /* the value of --id, or NULL */
+    const char *file;            /* the file, or NULL for standard input or output */
     mesh_transfer_options options;
     mesh_transfer_result result;
     bool quiet;

@@ -17,7 +17,7 @@ enum {
     CLI_ACTIVATE_RATE = 200,
     CLI_ACTIVATE_RATE_MAX = 1000000,
     CLI_ACTIVATE_THREADS = 32,
-    CLI_ACTIVATE_FAILURES_MAX = 100, /* in a row */
+    CLI_ACTIVATE_FAILURES_MAX = 100, /* the most failures in a row */
     CLI_ACTIVATE_PROGRESS_S = 2,
 };
 
@@ -33,14 +33,14 @@ static const char cli_activate_description[] =
 struct cli_activate {
     struct client *client;
     const char *capability, *module;
-    const char *node; /* of the store that is being listed */
+    const char *node; /* the node whose store is being listed */
     const char *after;
     uint32_t rate;
 
     pthread_mutex_t lock; /* guards the fields below, and the output */
     mesh_buf page;
     struct item_cursor at; /* the next id in the page */
-    mesh_bytes last;       /* the id that was taken last, in the page; at first that of --after, or empty */
+    mesh_bytes last;       /* the id that was taken last, within `page`; at first the value of --after, or empty */
     bool has_ended;
     int code;
     uint64_t next_ns, reported_ns;
@@ -69,7 +69,8 @@ static int cli_activate_fetch(struct cli_activate *a)
     return a->at.rc == MESH_OK ? EXIT_DONE : client_bad_reply(a->client, "saved");
 }
 
-/* Takes the next id, as the arguments of its request, and the time of its start. False: none is left. */
+/* Takes the next id. Writes the arguments of its request to `args`, and the time at which it may start to *at_ns.
+ * Returns false if no id is left. */
 static bool cli_activate_take(struct cli_activate *a, mesh_buf *args, uint64_t *at_ns)
 {
     mesh_term item;
@@ -102,7 +103,7 @@ static void cli_activate_report_failure(struct cli_activate *a, mesh_bytes id, c
     }
 }
 
-/* why: NULL after success. */
+/* Records the outcome of one activation. `why` is the reason for a failure, or NULL after success. */
 static void cli_activate_record(struct cli_activate *a, mesh_term args, mesh_term reply, const char *why)
 {
     mesh_bytes id = {"", 0};
@@ -138,7 +139,8 @@ static void *cli_activate_work(void *arg)
     return NULL;
 }
 
-/* The calling thread works too, so the others may fail to start. */
+/* Activates the ids in one node's store. The calling thread works too, so it is no error if further threads cannot
+ * start. */
 static int cli_activate_store(struct cli_activate *a, const char *node)
 {
     pthread_t threads[CLI_ACTIVATE_THREADS - 1];

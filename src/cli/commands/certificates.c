@@ -99,7 +99,8 @@ static int cli_certificates_make(const struct cli_certificates *c, const char *h
     return EXIT_DONE;
 }
 
-/* The host becomes a file name next to the CA's files, and appears unescaped in Erlang strings. */
+/* Whether a host is acceptable. It must be safe as a file name next to the CA's files, and unescaped in an Erlang
+ * string. */
 static bool cli_certificates_is_host(const char *host)
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:,*";

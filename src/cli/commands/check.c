@@ -64,7 +64,7 @@ static int cli_types_retire(struct client *c, const char *store, mesh_term recor
     return client_call(c, c->target, "accept", CLIENT_ARGS(&args, "[~s, ~t]", path, records), &reply);
 }
 
-/* Returns whether anything is unchecked. */
+/* Prints the report. Returns whether anything has remained unchecked. */
 static bool cli_types_print(mesh_term differences, mesh_term data, mesh_term accepted)
 {
     mesh_bytes text, module, path;

@@ -91,8 +91,8 @@ static void check_files_path(struct check_files *c, enum setting which, const ch
 }
 
 /* Loads the modules as `mesh run` does, but into a node without a name or capabilities, so that no process runs. An
- * empty store replaces the configured one, which a running node may have open. A node needs no temporary folder, so
- * without one the durable modules pass unregistered. */
+ * empty store replaces the configured one, which a running node may have open. That store needs a temporary folder,
+ * which a real node does not. So if there is no such folder, the durable modules pass without being registered. */
 static void check_files_load_modules(struct check_files *c)
 {
     const struct setting_value *files = &c->resolved->settings.values[SETTING_MODULES];
@@ -150,7 +150,7 @@ static bool check_files_collector_file(struct check_files *c, enum setting which
     return why == NULL;
 }
 
-/* A node starts with faulty TLS files for the collector, but each export fails. */
+/* Checks the TLS files for the trace collector. A node would start with faulty ones, but each export would fail. */
 static void check_files_collector(struct check_files *c)
 {
     const struct settings *s = &c->resolved->settings;

@@ -36,19 +36,19 @@ enum {
     DEV_RELOAD_SWITCH_MS = 500,
     DEV_RELOAD_CALL_MS = DEV_RELOAD_CANARY_MS + 5000,
     DEV_RELOAD_TIMEOUT_MS = DEV_RELOAD_CALL_MS + 3 * CLIENT_TIMEOUT_MS,
-    DEV_RELOAD_SHOWN_BYTES = 256 << 10, /* further differences are printed each time */
+    DEV_RELOAD_SHOWN_BYTES = 256 << 10, /* differences beyond this size are not remembered, and so print each time */
 };
 
 /* A request and its outcome, in memory that the child shares. */
 struct dev_reload {
-    bool dry_run;        /* it only compares types */
+    bool dry_run;        /* the request only compares types */
     uint64_t changed_ms; /* when the change was noticed, by os_now_ms */
     uint64_t build_ms;   /* the duration of the build, or 0 if there was none */
     uint64_t start_ms;   /* the duration of the node's start */
     bool is_refused;     /* the new types do not fit the saved data */
     mesh_reason why;
     size_t shown_len;
-    char shown[DEV_RELOAD_SHOWN_BYTES]; /* the differences that any request has printed */
+    char shown[DEV_RELOAD_SHOWN_BYTES]; /* the differences that earlier requests have printed */
 };
 
 static void dev_reload_print_differences(struct dev_reload *r, mesh_term reply)
@@ -83,7 +83,8 @@ static bool dev_reload_is_stuck(struct client *c)
     return is_stuck;
 }
 
-/* The dynamic linker binds such a variable to its first version, so the new code would see the old initial value. */
+/* Finds a static variable that the versions of a module would share. The dynamic linker binds such a variable to its
+ * first version, so the new code would see the old initial value. */
 static bool dev_reload_find_shared_static(mesh_term files, mesh_bytes *symbol)
 {
     mesh_term file;
@@ -108,7 +109,7 @@ static bool dev_reload_print(struct client *c, mesh_term reply, struct dev_reloa
         dev_say("the code is unchanged");
         return true;
     }
-    if (next_start > 0) /* a restart is the only way to end them all */
+    if (next_start > 0) /* a restart is the only way to end all these processes */
         return reason_fail(why, "processes that cannot switch, because their module has no snapshots: %" PRIu64,
                            next_start);
     if (waiting > 0 && dev_reload_is_stuck(c))
@@ -177,7 +178,7 @@ static bool dev_reload_run(struct dev_reload *r, bool dry_run)
 
 enum {
     DEV_LOOP_POLL_MS = 100,
-    DEV_LOOP_IDLE_FACTOR = 5, /* a large project pauses this many times as long as it scans */
+    DEV_LOOP_IDLE_FACTOR = 5, /* in a large project, the pause is this many times as long as a scan */
     DEV_LOOP_MAX_PAUSE_MS = 2000,
     /* A node that ends is restarted at once. If it ends again before it is stable, the delay doubles. */
     DEV_LOOP_STABLE_MS = 10000,
@@ -192,12 +193,12 @@ struct dev_loop {
     struct dev_reload *reload;
     struct dev_words modules, loaded; /* the files at the last scan, and those that the node was started with */
     struct dev_libraries libraries;
-    uint64_t outputs_stamp;          /* of the files among which `modules` were selected */
+    uint64_t outputs_stamp;          /* the stamp of the build's outputs, from which `modules` were selected */
     bool is_untried;                 /* a module or library has changed since the last build or reload */
     bool is_built;                   /* a build has succeeded */
     uint64_t changed_ms;             /* when the pending change was noticed; 0 if there is none */
     uint64_t started_ms, restart_ms; /* restart_ms: when to start a node again; 0 if only after a change */
-    uint32_t restarts;               /* since the node was last stable */
+    uint32_t restarts;               /* the restarts since the node was last stable */
     uint16_t shown_port;
 };
 
@@ -254,7 +255,8 @@ static void dev_loop_start(struct dev_loop *l)
     l->reload->start_ms = l->started_ms - begin_ms;
     dev_libraries_clear(&l->libraries);
     dev_libraries_learn(&l->libraries, l->node->pid);
-    (void)dev_libraries_find_binding(&l->libraries, &l->modules); /* the next build may lack the symbol */
+    /* The binding is noted now, since the next build may lack the symbol. */
+    (void)dev_libraries_find_binding(&l->libraries, &l->modules);
     if (!dev_words_equal(&l->modules, &l->loaded))
         dev_node_print_modules(l->node, &l->modules);
     dev_words_clear(&l->loaded);
@@ -308,7 +310,7 @@ static void dev_loop_apply(struct dev_loop *l, uint64_t build_ms)
     mesh_reason why;
     l->is_untried = false;
     l->restarts = 0;
-    (void)dev_node_check(l->node); /* it may have ended during the build */
+    (void)dev_node_check(l->node); /* the node may have ended during the build */
     if (l->node->pid != 0) {
         if (dev_loop_reload(l, build_ms, &why))
             return;
@@ -327,7 +329,8 @@ static void dev_loop_apply(struct dev_loop *l, uint64_t build_ms)
 static void dev_loop_build(struct dev_loop *l)
 {
     const uint64_t begin_ms = os_now_ms();
-    dev_libraries_learn(&l->libraries, l->node->pid); /* before the build replaces one that a handler has loaded */
+    /* The libraries are listed now, before the build replaces one that a handler has loaded. */
+    dev_libraries_learn(&l->libraries, l->node->pid);
     const bool succeeded = dev_build_run(l->build, l->watch);
     (void)dev_loop_scan_modules(l);
     l->is_untried = false; /* the outputs of a failed build are not loaded */
@@ -381,13 +384,13 @@ static void dev_loop_act(struct dev_loop *l, bool is_settled)
     if (is_settled && change != NULL) {
         dev_say("building (%s changed)", change->path);
         dev_loop_build(l);
-    } else if (is_settled && l->is_built && has_modules && l->is_untried) { /* from a build that the user has run */
+    } else if (is_settled && l->is_built && has_modules && l->is_untried) { /* the user has run a build */
         dev_loop_apply(l, 0);
     } else if (l->restart_ms != 0 && os_now_ms() >= l->restart_ms) {
         l->restart_ms = 0;
         if (has_modules)
             dev_loop_start(l);
-        else /* as after `make clean` */
+        else /* the modules are gone, as after `make clean` */
             dev_loop_build(l);
     }
     if (is_settled)
@@ -435,7 +438,7 @@ struct cli_dev {
     struct dev_watch watch;
     struct dev_build build;
     struct dev_node node;
-    const char **paths; /* of --watch */
+    const char **paths; /* the values of --watch */
     bool fresh;
 };
 

@@ -160,7 +160,7 @@ static int invocation_parse_setting(struct invocation_parser *p, enum setting wh
     return EXIT_DONE;
 }
 
-/* `before`: how often the flag has occurred already. */
+/* Parses a flag into its field. `before` is the number of times that the flag has already occurred. */
 static int invocation_parse_field(struct invocation_parser *p, const struct flag *flag, const struct arg *arg,
                                   size_t before)
 {

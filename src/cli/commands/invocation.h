@@ -10,8 +10,8 @@ struct invocation {
     const char **words;         /* the positional arguments; absent ones are NULL */
     const char **setting_words; /* the flags of node settings but --module, with their values, and then NULL */
     void *options;              /* the struct of the command's own flags */
-    struct client *client;      /* has the settings of any command, and the connection of a client */
-    struct view view;           /* with COMMAND_VIEWS_CLUSTER */
+    struct client *client;      /* holds the settings of any command, and the connection of a client command */
+    struct view view;           /* the target and its peers, if the command has COMMAND_VIEWS_CLUSTER */
 };
 
 /* Like FLAG_FIELD, for a field of struct client. */

@@ -161,8 +161,8 @@ static void cli_new_put(FILE *out, const char *file, const struct cli_new_projec
                  {"@FLAGS@", p->cpp ? "CXXFLAGS" : "CFLAGS"},
                  {"@COMPILER@", p->cpp ? "CXX" : "CC"},
                  {"@EXTENSION@", p->cpp ? "cpp" : "c"},
-                 /* CMake reserves targets such as `test`. `mesh dev` keeps a leading "lib" only if a target has the
-                    file's name. */
+                 /* A target gets a suffix because CMake reserves names such as `test`. A name that begins with "lib"
+                  * gets none, since `mesh dev` keeps that prefix only if a target has the file's name. */
                  {"@SUFFIX@", strncmp(p->name, "lib", 3) == 0 ? "" : "_module"},
                  {"@OUT@", p->cmake ? "build/" : ""},
                  {"@TEST@", p->cmake ? cmake_test : "make test"},
@@ -209,7 +209,7 @@ static int cli_new_write_project(const struct cli_new_project *p)
         return cli_new_fail(p->name);
     snprintf(page, sizeof page, "%s/page", p->name);
     if (p->live)
-        (void)mkdir(page, 0777); /* after a failure, the write of its first file fails */
+        (void)mkdir(page, 0777); /* if this fails, the write of the folder's first file fails too */
     for (const struct cli_new_file *file = NULL; code == EXIT_DONE && (file = cli_new_next(p, file)) != NULL;)
         if (!cli_new_write_file(cli_new_path_of(file, p, path), file, p))
             code = cli_new_fail(path);

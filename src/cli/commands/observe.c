@@ -72,7 +72,7 @@ const struct command command_nodes = {"nodes",
 
 /* ---- mesh capabilities: the capabilities that are registered in a cluster ---- */
 
-enum { CLI_CAPABILITIES_COMPARE_MS = 1000 }; /* the wait for the other nodes, which the listing does not need */
+enum { CLI_CAPABILITIES_COMPARE_MS = 1000 }; /* the wait for the other nodes' lists, which the listing can do without */
 
 static const char cli_capabilities_description[] =
     "Prints one row per capability, as seen by the queried node. STATE is \"ok\", \"leaving\" (all nodes are\n"
@@ -173,7 +173,7 @@ static struct columns *cli_ring_with_moved(struct client *c, const char *capabil
     return table_ring(ring, moved, count);
 }
 
-/* A node without a host gets the target's. */
+/* Prints the shards that would move if a node left. A node name without a host gets the target's host. */
 static int cli_ring_show_leave(struct client *c, const char *capability, const char *node)
 {
     const char *host = strchr(node, '@') == NULL ? strchr(c->target, '@') : NULL;
@@ -316,7 +316,7 @@ static const char cli_log_description[] =
     "Prints the log lines that each node keeps in memory, or those of NODE alone: the last 100 of each level,\n"
     "oldest first, with times in UTC. If a node does not respond, the exit code is 1.\n";
 
-/* The texts point into a reply. */
+/* One log line. Its texts point into a reply. */
 struct cli_log_line {
     uint64_t at_ms, number;
     mesh_bytes node, level, message, fields;
@@ -329,7 +329,7 @@ static int cli_log_compare(const void *x, const void *y)
                                 : (a->number > b->number) - (a->number < b->number);
 }
 
-/* Text is not printed as a table, which a terminal would get in parts. */
+/* Prints the log lines. The text form is not a table, because a wide table would be split into parts on a terminal. */
 static void cli_log_print(const struct client *c, const struct cli_log_line *lines, size_t count)
 {
     static const char *const keys[] = {"time", "node", "level", "message", "fields"};

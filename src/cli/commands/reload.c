@@ -33,9 +33,9 @@ struct cli_reload {
     struct client *client;
     bool all, only_reloadable, status, strict;
     uint32_t canary_ms, wait_ms;
-    size_t nodes_left;     /* to be reloaded after the current one */
-    bool has_switched;     /* a process of some node has switched */
-    mesh_term differences; /* in the current node's reply, or empty */
+    size_t nodes_left;     /* the nodes still to be reloaded after the current one */
+    bool has_switched;     /* a process on some node has switched to the new code */
+    mesh_term differences; /* the differences of types in the current node's reply, or empty */
     struct columns *table;
 };
 
@@ -82,7 +82,8 @@ static bool cli_reload_read(mesh_term term, struct cli_reload_reply *out)
 
 /* ---- Output ---- */
 
-/* Prints the differences of types, and adds them to a row of JSON. Advice is for those who edit the code. */
+/* Prints the differences of types, and adds them to a row of JSON. It omits mere advice, which is for those who edit
+ * the code. */
 static void cli_reload_add_differences(struct cli_reload *r, const char *node)
 {
     mesh_term one;
@@ -281,11 +282,11 @@ static int cli_reload_each(struct cli_reload *r, const struct view *view)
     return code;
 }
 
-/* What a node runs after the reload. */
+/* The files and modules that a node runs after the reload. */
 struct cli_reload_outcome {
     const char *node;
     struct cli_reload_reply reply;
-    mesh_term modules; /* of mesh_admin:builds; empty if the node has not told them */
+    mesh_term modules; /* the modules from mesh_admin:builds, or empty if the node has not reported them */
 };
 
 static mesh_bytes cli_reload_base_name(mesh_bytes path)

@@ -71,7 +71,9 @@ enum {
     CLI_RUN_WAIT_RETRY_MS = 1000,
     CLI_RUN_WAIT_REPORT_MS = 500,
     CLI_RUN_WAIT_LOG_MS = 30000,
-    CLI_RUN_WAIT_EXTEND_US = 90000000, /* systemd's default for a whole start, which follows the last report */
+    /* Each report extends systemd's timeout by its default for a whole start, since that start may follow the last
+     * report. */
+    CLI_RUN_WAIT_EXTEND_US = 90000000,
 };
 
 struct cli_run_wait {
@@ -79,19 +81,20 @@ struct cli_run_wait {
     mesh_health health;
     struct http_server *server; /* NULL until the first report, so that a quick start opens its port only once */
     struct tokens *tokens;
-    uint64_t report_ms, log_ms; /* when the next ones are due */
-    pthread_t thread;           /* of the attempt, while is_trying */
+    uint64_t report_ms, log_ms; /* when the next report and the next log line are due */
+    pthread_t thread;           /* the thread of the attempt, while is_trying is set */
     bool is_trying;
 };
 
-/* Its thread owns an attempt until it is joined. */
+/* One attempt to open the store. The attempt's thread owns this struct until that thread is joined. */
 struct cli_run_wait_attempt {
     const char *where;
     mesh_store *store; /* NULL after a failure */
     mesh_reason why;
 };
 
-/* exit would run the destructors of libraries under a running attempt. A store survives an interrupted opening. */
+/* Ends the program without calling exit, which would run the destructors of libraries while an attempt still uses them.
+ * A store survives an interrupted opening. */
 static _Noreturn void cli_run_wait_exit(const struct cli_run_wait *w, int code)
 {
     if (w->is_trying)
@@ -143,7 +146,7 @@ static void cli_run_wait_poll(struct cli_run_wait *w, uint32_t pause_ms)
         cli_run_wait_report(w);
 }
 
-/* Reports a failed attempt, and returns when the next one is due. */
+/* Reports a failed attempt, and waits until the next one is due. */
 static void cli_run_wait_pause(struct cli_run_wait *w, const mesh_reason *why)
 {
     const uint64_t now_ms = os_now_ms();
@@ -189,7 +192,7 @@ static int cli_run_open_store(const struct settings *s, mesh_store **store)
     while (!cli_run_wait_try(&w, &attempt) && waits && phrase_in(attempt.why.text, PHRASE_STORE_AWAY))
         cli_run_wait_pause(&w, &attempt.why);
     if (w.server != NULL)
-        (void)http_stop(w.server, CLI_RUN_WAIT_REPORT_MS); /* succeeds: it has no calls */
+        (void)http_stop(w.server, CLI_RUN_WAIT_REPORT_MS); /* this succeeds, since the server has no calls */
     tokens_destroy(w.tokens);
     if (waits)
         cli_run_notify("STATUS=");
@@ -364,10 +367,10 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway
     code = start_capabilities(node, s, &command_run);
     if (code != EXIT_DONE)
         return code;
-    if (r->node[0] != '\0' && !cli_run_await_nodes(node, 1)) /* it serves once it knows whether it has peers */
+    if (r->node[0] != '\0' && !cli_run_await_nodes(node, 1)) /* a node serves once it knows whether it has peers */
         return EXIT_DONE;
     if (listens_late && (code = cli_run_start_gateway(node, s, gateway)) != EXIT_DONE) {
-        if (r->node[0] != '\0') /* it holds shards already */
+        if (r->node[0] != '\0') /* the node already holds shards */
             mesh_drain(node, settings_u32(s, SETTING_DRAIN_MS));
         return code;
     }
@@ -411,8 +414,8 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway 
     return code;
 }
 
-/* After a fatal signal in a handler: sends the responses to the calls that the node has ended, before the program does.
- */
+/* Runs after a fatal signal in a handler. Before the program ends, it sends the responses to the calls that the node
+ * has ended. */
 static void cli_run_flush_gateway(void *context)
 {
     mesh_gateway_flush(*(mesh_gateway **)context);
@@ -426,7 +429,7 @@ static int cli_run_node(struct invocation *in)
     mesh_store *store = NULL;
     cli_run_raise_file_limit();
     signal(SIGPIPE, SIG_IGN);                                             /* stdout may be a closed pipe */
-    if (!shutdown_watch_signals() || !log_queue_open(notice_log.is_json)) /* both until the program exits */
+    if (!shutdown_watch_signals() || !log_queue_open(notice_log.is_json)) /* both last until the program exits */
         return start_fail(&command_run, "cannot start the node", "cannot start a thread");
     log_write(&notice_log, MESH_LOG_INFO, "node starting", log_name("version", mesh_str(mesh_version())),
               log_number("pid", getpid()));

@@ -29,7 +29,8 @@
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
-enum { SHOWN_BYTES = 4096, CLI_SHELL_PEER_MS = 3000, CLI_SHELL_EXIT_SIGNAL = 128 /* plus its number, as in sh */ };
+/* After a signal, the exit code is CLI_SHELL_EXIT_SIGNAL plus the signal's number, as in sh. */
+enum { SHOWN_BYTES = 4096, CLI_SHELL_PEER_MS = 3000, CLI_SHELL_EXIT_SIGNAL = 128 };
 
 static const char cli_shell_description[] =
     "Starts a node, reads Elixir expressions from stdin and prints their values. Supports literals,\n"
@@ -484,7 +485,7 @@ static int cli_shell_serve(mesh_node *node, const struct resolved *r)
         code = start_traces(node, s, &command_shell);
     if (code == EXIT_DONE && r->node[0] != '\0')
         code = cli_shell_join(node, r, must_serve, &serves);
-    if (code == EXIT_DONE && !signals_begin()) /* before the node can hold shards */
+    if (code == EXIT_DONE && !signals_begin()) /* this must precede the node's holding any shards */
         code = start_fail(&command_shell, "cannot handle signals", strerror(errno));
     if (code == EXIT_DONE && serves)
         code = start_capabilities(node, s, &command_shell);

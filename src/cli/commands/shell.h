@@ -22,7 +22,7 @@ struct completer {
     uint16_t epmd_port; /* 0 for the default */
 };
 
-/* `node` was started from `r` and must outlive the completer. */
+/* Initializes a completer. `node` must have been started from `r`, and must outlive the completer. */
 void completer_init(struct completer *completer, mesh_node *node, const struct resolved *r);
 void completer_fini(struct completer *completer);
 

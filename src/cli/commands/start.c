@@ -52,7 +52,8 @@ int start_report_stop(const struct command *command, int rc, uint64_t unsaved)
 {
     char text[96];
     if (rc != MESH_OK) {
-        /* exit would run the destructors of libraries under the code that is stuck, and might wait for it. */
+        /* This avoids exit, which would run the destructors of libraries that the stuck code still uses, and might wait
+         * for that code. */
         shutdown_log_end(&notice_log, start_fail(command, "cannot stop the node", mesh_strerror(rc)));
         (void)shutdown_flush();
         _exit(EXIT_FAILED);

@@ -8,7 +8,7 @@
 
 #include "cli/commands/invocation.h"
 
-/* The flags that are no settings. */
+/* The flags that do not correspond to a node setting. */
 extern const struct flag start_flags[];
 
 /* Resolves the settings, and warns about likely mistakes. */

@@ -73,7 +73,8 @@ static int cli_token_parse_claim(struct cli_token *t, const char *claim)
     if (equals == NULL || equals == claim)
         return command_usage_error(&command_token, "--claim: expected NAME=VALUE");
     json_t *value = json_loads(equals + 1, JSON_DECODE_ANY, NULL);
-    char *name = must_copy(claim, (size_t)(equals - claim)); /* Jansson 2.13 takes no length */
+    /* The name is copied, since Jansson 2.13 accepts no key with a length. */
+    char *name = must_copy(claim, (size_t)(equals - claim));
     const int rc = json_object_set_new(t->claims, name, value ? value : json_string(equals + 1));
     free(name);
     return rc == 0 ? EXIT_DONE : command_usage_error(&command_token, "--claim: expected UTF-8");
@@ -115,7 +116,7 @@ static int cli_token_create_key(const char *path)
                : command_fail(&command_token, "%s: %s", secret_shown_path(path), strerror(error));
 }
 
-/* A claim from --claim takes precedence. Takes ownership of the value; NULL adds nothing. */
+/* Adds a claim, unless --claim has already set it. Takes ownership of the value; NULL adds nothing. */
 static void cli_token_add_default(struct cli_token *t, const char *name, json_t *value)
 {
     if (value != NULL && json_object_get(t->claims, name) == NULL && json_object_set(t->claims, name, value) != 0)
@@ -135,7 +136,7 @@ static json_t *cli_token_join_scopes(const struct setting_value *scopes)
     return words;
 }
 
-/* Adds what a node with these settings requires. */
+/* Adds the claims that a node with these settings requires. */
 static bool cli_token_add_settings(struct cli_token *t, const struct settings *s)
 {
     const struct setting_value *required = &s->values[SETTING_JWT_CLAIMS];

@@ -19,20 +19,20 @@ enum {
 };
 
 enum flag_kind {
-    FLAG_SWITCH,  /* bool */
-    FLAG_TEXT,    /* const char *, or NULL if the flag is absent */
-    FLAG_NUMBER,  /* uint32_t from 1 to `max`, or `fallback` if the flag is absent */
-    FLAG_LIST,    /* const char **: each value, and then NULL */
+    FLAG_SWITCH,  /* the field is a bool */
+    FLAG_TEXT,    /* the field is a const char *, which is NULL if the flag is absent */
+    FLAG_NUMBER,  /* the field is a uint32_t from 1 to `max`, or `fallback` if the flag is absent */
+    FLAG_LIST,    /* the field is a const char ** with each value, and then NULL */
     FLAG_SETTING, /* the node setting of this name, which needs no field */
 };
 
 /* A table of flags ends with an entry without a name. */
 struct flag {
-    const char *name;  /* without dashes */
+    const char *name;  /* the flag's name, without dashes */
     const char *value; /* placeholder in the help; NULL for a switch */
     const char *help;
     enum flag_kind kind;
-    size_t offset;  /* of the field in the command's options */
+    size_t offset;  /* the offset of the flag's field in the command's options */
     bool in_client; /* the field is in struct client instead */
     bool last_wins; /* a text or number may be given several times */
     uint32_t max, fallback;
@@ -47,10 +47,12 @@ struct flag {
 /* The positional arguments of a command. */
 struct command_words {
     size_t min, max;
-    size_t of_process;       /* this many begin the sequence of capability, module and id, and are validated */
-    bool are_files, is_node; /* is_node: without --node, the first names the target */
-    const char *missing;     /* follows "expected" if there are too few; not needed for those of a process */
-    const char *surplus;     /* replaces the error "unexpected argument %s"; may omit the %s */
+    size_t of_process;       /* how many of the arguments capability, module and id come first; they are validated */
+    bool are_files, is_node; /* with is_node, the first argument names the target unless --node is given */
+    /* The error text after "expected" if there are too few arguments. It is not needed for those that name a
+     * process. */
+    const char *missing;
+    const char *surplus; /* replaces the error "unexpected argument %s"; may omit the %s */
 };
 
 enum command_trait {
@@ -58,8 +60,8 @@ enum command_trait {
     COMMAND_CONNECTS_ITSELF = 2,    /* a client that calls client_connect when it needs to */
     COMMAND_OFFLINE = 4,            /* a client that also works on --store */
     COMMAND_SETTINGS = 8,           /* accepts the flags of all node settings */
-    COMMAND_LISTS_SETTINGS = 16,    /* its help lists them, apart from the gateway's */
-    COMMAND_LISTS_GATEWAY = 32,     /* and those too */
+    COMMAND_LISTS_SETTINGS = 16,    /* its help lists the node settings, apart from the gateway's */
+    COMMAND_LISTS_GATEWAY = 32,     /* its help lists the gateway's settings too */
     COMMAND_HIDES_URLS = 64,        /* it accepts a URL as a path, and hides the credentials in its own reports */
     COMMAND_UNCHECKED_OUTPUT = 128, /* a failed write to stdout is harmless, or the command reports it */
     COMMAND_VIEWS_CLUSTER = 256     /* a client that gets the list of the target and its peers */
@@ -75,7 +77,7 @@ struct command {
     unsigned traits;
     struct command_words words;
     const struct flag *shared_flags, *flags; /* either may be NULL */
-    size_t options_size;                     /* of the zeroed struct that receives the flags */
+    size_t options_size;                     /* the size of the zeroed struct that receives the flags */
     uint32_t timeout_ms;                     /* default of a client's --timeout-ms; 0 for the usual one */
 
     /* Both return an exit code. `check` validates the command line before a client connects, and may be NULL. */

@@ -63,7 +63,7 @@ static size_t config_line_of(const struct config_reader *r)
 
 #define CONFIG_FAIL(r, ...) config_fail_in(r, config_line_of(r), __VA_ARGS__)
 
-/* The current event must be a scalar. */
+/* Returns the text of the current event, which must be a scalar. */
 static const char *config_text(const struct config_reader *r)
 {
     return (const char *)r->event.data.scalar.value;
@@ -129,7 +129,7 @@ static bool config_fail_syntax(struct config_reader *r)
     const char *at = r->text.data, *end = at + r->text.len;
     char got[QUOTE_SIZE] = "";
     int width;
-    for (size_t i = 0; i < p->problem_mark.index && at < end; i++) /* it counts characters */
+    for (size_t i = 0; i < p->problem_mark.index && at < end; i++) /* libyaml's index counts characters */
         at += text_next_char(at, (size_t)(end - at), &width);
     if (p->error == YAML_PARSER_ERROR && end - at > 1 && at[0] == ':' && (unsigned char)at[1] > ' ')
         return config_fail_in(r, line, "invalid YAML: within brackets, write an atom without its colon");
@@ -214,8 +214,9 @@ static bool config_has_nested_variable(const struct config_reader *r)
     return false;
 }
 
-/* Records why the current scalar is invalid, if it depends on the environment and such errors are deferred. Those of
- * nested variables always are, since they are harmless in a setting that is overridden. */
+/* Records why the current scalar is invalid, instead of failing, if it depends on the environment and such errors are
+ * deferred. Errors of nested variables are always deferred, since they are harmless in a setting that is overridden.
+ * Returns whether the error was deferred. */
 static bool config_defer(struct config_reader *r, enum setting which, const mesh_reason *why)
 {
     struct setting_value *v = &r->s->values[which];
@@ -250,7 +251,7 @@ static bool config_put_option(struct config_reader *r, struct capability_setting
     const bool ok =
         (text != NULL && capability_put(c, key, text, len, &why)) || config_defer(r, SETTING_CAPABILITIES, &why);
     free(text);
-    if (ok && c->name == NULL && strcmp(key, "name") == 0) /* deferred */
+    if (ok && c->name == NULL && strcmp(key, "name") == 0) /* the name's error was deferred */
         c->name = must_strdup(config_text(r));
     return ok || CONFIG_FAIL(r, "capabilities: %.300s", why.text);
 }
@@ -322,7 +323,8 @@ static bool config_read_all_named(struct config_reader *r)
     return !r->failed;
 }
 
-/* A listed name may contain commas, so the flag's syntax applies only if an option follows the first one. */
+/* Adds a capability from a list in the file. Its name may contain commas, so the flag's syntax applies only if an
+ * option follows the first comma. */
 static bool config_put_listed(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason)
 {
     struct capability_setting c = {.name = NULL};
@@ -396,7 +398,7 @@ static bool config_append(struct config_reader *r, enum setting which, const cha
 /* Appends a service's options. The current event is the start of their mapping. */
 static bool config_read_service(struct config_reader *r, mesh_buf *item)
 {
-    const char *prefix = NULL; /* within a mapping of headers */
+    const char *prefix = NULL; /* not NULL while the parser is within a mapping of headers */
     if (r->event.type != YAML_MAPPING_START_EVENT)
         return config_unexpected(r, SETTING_SERVICES, "options such as {url: URL}");
     while (config_next(r) && (r->event.type != YAML_MAPPING_END_EVENT || prefix != NULL)) {

@@ -15,7 +15,7 @@
 #include "cli/config/sources.h"
 
 #define DEV_FOLDER_LOCK DEV_FOLDER "/lock"
-#define DEV_FOLDER_DRAFT DEV_FOLDER_SETTINGS ".tmp" /* has the name and the cookie until the first node starts */
+#define DEV_FOLDER_DRAFT DEV_FOLDER_SETTINGS ".tmp" /* holds the name and the cookie until the first node starts */
 
 static int dev_folder_lock_fd = -1;
 

@@ -9,7 +9,7 @@
 
 #define DEV_FOLDER ".mesh"
 #define DEV_FOLDER_SETTINGS DEV_FOLDER "/dev.yml"
-#define DEV_FOLDER_NODE "dev@127.0.0.1" /* unless the user gives a name */
+#define DEV_FOLDER_NODE "dev@127.0.0.1" /* the node's name, unless the user gives one */
 #define DEV_FOLDER_STORE DEV_FOLDER "/store"
 #define DEV_FOLDER_DATABASE DEV_FOLDER_STORE "/dev.db"
 

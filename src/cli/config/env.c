@@ -39,7 +39,7 @@ static mesh_bytes env_trim(enum setting which, const char *text)
     return (mesh_bytes){text, len};
 }
 
-/* key: the setting's key or its alias, which may be NULL. */
+/* Reads a setting from the variable for `key`, which is the setting's key or its alias, and may be NULL. */
 static bool env_read_key(struct settings *s, enum setting which, const char *key, mesh_reason *reason)
 {
     char name[64];

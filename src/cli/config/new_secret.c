@@ -31,7 +31,7 @@ static int new_secret_write(int fd, mode_t mode)
 int new_secret_create(const char *path, mode_t mode)
 {
     char draft[PATH_MAX];
-    if (access(path, F_OK) == 0) /* its folder may be read-only */
+    if (access(path, F_OK) == 0) /* checked first, since the folder may be read-only */
         return EEXIST;
     if (snprintf(draft, sizeof draft, "%s.XXXXXX", path) >= (int)sizeof draft)
         return ENAMETOOLONG;

@@ -58,7 +58,8 @@ static void options_derive_trace(mesh_trace_options *o, const struct settings *s
     o->default_one_in = (uint32_t)setting_defs[SETTING_OTLP_ONE_IN].default_value;
     if (s->values[SETTING_OTLP_ONE_IN].origin != FROM_DEFAULT && o->one_in == 0)
         o->one_in = MESH_NEVER;
-    if (s->values[SETTING_OTLP_SERVICE].origin != FROM_DEFAULT && o->service == NULL) /* it spells the default */
+    /* The user has spelled out the default. */
+    if (s->values[SETTING_OTLP_SERVICE].origin != FROM_DEFAULT && o->service == NULL)
         o->service = setting_defs[SETTING_OTLP_SERVICE].default_text;
 }
 
@@ -80,9 +81,9 @@ void options_init(struct settings_options *o, const struct settings *s)
     o->cluster.overlapping_partitions = !settings_on(s, SETTING_PREVENT_OVERLAPPING);
     o->gateway.starting = !settings_on(s, SETTING_HTTP_WHEN_READY);
     if (o->gateway.public_address == NULL)
-        o->gateway.jwt_key_file = NULL; /* it is only for `mesh token` */
+        o->gateway.jwt_key_file = NULL; /* without the public port, the key file is only for `mesh token` */
     if (s->values[SETTING_SOCKET_MESSAGE_BYTES].origin == FROM_DEFAULT)
-        o->gateway.socket_message_bytes = 0; /* hooks have another default */
+        o->gateway.socket_message_bytes = 0; /* leaves the default to the gateway, which has another one for hooks */
     options_derive_discovery(o, s);
     options_derive_trace(&o->trace, s);
 }

@@ -1,4 +1,4 @@
-/* The options of the library that a node's settings give. Does no I/O. */
+/* The library's options as derived from a node's settings. Does no I/O. */
 #ifndef CLI_CONFIG_OPTIONS_H
 #define CLI_CONFIG_OPTIONS_H
 

@@ -15,7 +15,7 @@
 enum { OUTSIDE_HEADERS_MAX = 32, OUTSIDE_FILES = 3, OUTSIDE_TRANSFERS_MAX = 1000000 };
 
 struct outside_service {
-    char name[SYNTAX_TEXT_MAX_BYTES + 1]; /* followed by the options, each with a NUL */
+    char name[SYNTAX_TEXT_MAX_BYTES + 1]; /* the service's name, followed by its options, each with a NUL */
     const char *max_transfers, *files[OUTSIDE_FILES];
     mesh_service_header headers[OUTSIDE_HEADERS_MAX];
     mesh_service_options options;
@@ -109,7 +109,7 @@ void outside_print(const struct resolved *r, enum setting which, const char *ite
         const mesh_bytes text = mesh_str(option);
         const size_t visible = bytes_have_prefix(text, "headers.") ? 0 : secrets_visible_before_path(option, text.len);
         fputs(option != options ? "," : "", to);
-        if (bytes_have_prefix(text, "key=") || bytes_have_prefix(text, "cert=")) /* which may hold the key */
+        if (bytes_have_prefix(text, "key=") || bytes_have_prefix(text, "cert=")) /* a cert file may hold the key too */
             outside_print_file(r, which, option, to);
         else
             fprintf(to, "%.*s%s", (int)visible, option, visible < text.len ? SECRETS_HIDDEN : "");
@@ -184,6 +184,6 @@ bool outside_check(const struct resolved *r, bool reads_files, struct outside_pr
     if (mesh_node_start(&options, &node) != MESH_OK)
         return false;
     const bool is_valid = outside_add(node, r, reads_files, p);
-    (void)mesh_node_stop(node); /* it has no process */
+    (void)mesh_node_stop(node); /* the node has no process */
     return is_valid;
 }

@@ -11,7 +11,7 @@
 
 struct outside_problem {
     enum setting which;
-    unsigned line; /* of the item, if it comes from the file */
+    unsigned line; /* the line of the faulty item, if it comes from the file */
     mesh_reason reason;
 };
 

@@ -40,7 +40,7 @@ void resolve_print_problem(mesh_log_level level, const struct resolved *r, const
     char name[64];
     if (def->syntax == SYNTAX_PATH && which != SETTING_STORE && v->text != NULL && secrets_is_private_url(v->text) &&
         strstr(reason->text, SECRETS_HIDDEN) == NULL)
-        reason = &hidden; /* the reader of the file has repeated its path */
+        reason = &hidden; /* the reason may repeat the path, which has credentials */
     if (v->origin == FROM_FILE)
         fprintf(stderr, "%s%s:%u: %s: %s\n", journal_prefix(level), r->file, line != 0 ? line : v->line, def->key,
                 reason->text);
@@ -194,7 +194,7 @@ int resolve_cookie(struct resolved *r, const struct command *command)
     return EXIT_USAGE;
 }
 
-/* Only checks the file, which the gateway reads itself. */
+/* Checks a file of tokens. It keeps nothing, since the gateway reads the file itself. */
 static bool resolve_tokens(const struct resolved *r, enum setting which, mesh_reason *reason)
 {
     const char *path = settings_text(&r->settings, which);

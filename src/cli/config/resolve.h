@@ -28,9 +28,9 @@ struct resolved {
     bool (*uses)(const struct settings *s, enum setting which);
     enum resolve_missing_cookie missing_cookie;
     bool has_new_cookie;   /* cookie_file was missing, and this program has created it or a node would */
-    bool has_new_store;    /* the file has a relative path that became an absolute one, and no store is there yet */
+    bool has_new_store;    /* the file's relative store path was made absolute, and no store is there yet */
     bool has_unused_store; /* the file or the environment has a store that `uses` has left out */
-    bool file_has_cookie;  /* even if a flag or a variable overrides it */
+    bool file_has_cookie;  /* the file sets a cookie, even if a flag or a variable overrides it */
 };
 
 /* Frees the settings and wipes the cookies. A zeroed struct is empty. */

@@ -69,7 +69,7 @@ bool setting_is_key(const char *key, const char *text)
     return *key == *text;
 }
 
-/* alias may be NULL. */
+/* Whether a text matches a key or its alias, which may be NULL. */
 static bool setting_is_either(const char *key, const char *alias, const char *text)
 {
     return setting_is_key(key, text) || (alias != NULL && setting_is_key(alias, text));

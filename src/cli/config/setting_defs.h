@@ -70,8 +70,8 @@ struct setting_def {
     bool cluster_only;       /* has no effect on a node without a name */
     const char *required_by; /* the flag of a switch that needs this setting, or NULL */
     struct {
-        size_t offset, size; /* size 0: there is none, and the program reads the setting itself */
-        size_t count_offset; /* of a list's length */
+        size_t offset, size; /* a size of 0 means that there is no field, and the program reads the setting itself */
+        size_t count_offset; /* the offset of the field that gets a list's length */
     } to;                    /* the field of struct settings_options that gets the value */
 };
 

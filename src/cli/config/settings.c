@@ -109,7 +109,8 @@ bool settings_begin(struct settings *s, enum setting which, enum setting_origin 
     return true;
 }
 
-/* A secret's value may stand in place of its file, and a service has keys in its URL and headers. */
+/* Whether an error may quote the setting's value. A user may give a secret itself in place of its file, and a service
+ * has keys in its URL and headers. */
 static bool settings_may_quote(enum setting which)
 {
     const struct setting_def *def = &setting_defs[which];

@@ -22,7 +22,7 @@ struct setting_value {
     uint64_t number;
     char *text;
     char **list;
-    unsigned *lines; /* of the items of list */
+    unsigned *lines; /* the line of each item of `list` */
     size_t count;    /* length of list */
     char *problem;   /* why the file's value has no valid expansion here, or NULL; see config_defer */
 };

@@ -118,10 +118,11 @@ void shown_value_fini(struct shown_value *value)
 
 /* ---- The settings that nodes compare ---- */
 
-/* Those that depend on a machine's size or paths are not among them. Nodes with different capabilities have different
+/* Settings that depend on a machine's size or paths are not compared. Nodes with different capabilities have different
  * roles, so most settings are compared only within a role. */
 
-enum { SHOWN_SHARED_MAX = 200 }; /* bytes of a value; a finding would cut off the difference between longer ones */
+/* The most bytes of a value; a finding would cut off the difference between longer ones. */
+enum { SHOWN_SHARED_MAX = 200 };
 
 static const enum setting shown_by_cluster[] = {SETTING_NET_TICKTIME, SETTING_PREVENT_OVERLAPPING, SETTING_MAX_MESSAGE,
                                                 SETTING_MAY_CALL,     SETTING_MAY_SERVE,           SETTING_PUBSUB,
@@ -170,7 +171,8 @@ static void shown_add_shared(const struct settings *s, const enum setting *which
             abort();
         char digest[64];
         snprintf(digest, sizeof digest, "a value with the digest %08" PRIx32, mesh_phash2(mesh_str(text), UINT32_MAX));
-        const bool is_secret = which[i] == SETTING_PUBLIC_HOOKS && s->values[which[i]].count > 0; /* a path may be */
+        /* The path of a hook may be secret. */
+        const bool is_secret = which[i] == SETTING_PUBLIC_HOOKS && s->values[which[i]].count > 0;
         ITEMS_ADD(items, "%{name: ~s, scope: ~u, value: ~s}", setting_defs[which[i]].flag, scope,
                   is_secret || len > SHOWN_SHARED_MAX ? (const char *)digest : text);
         free(text);
@@ -186,7 +188,7 @@ int shown_report_shared(const struct settings *s, mesh_buf *out)
     for (size_t i = 0; s->capability_count == 0 && i < s->values[SETTING_PUBLIC_MODULES].count; i++)
         role += mesh_phash2(mesh_str(s->values[SETTING_PUBLIC_MODULES].list[i]), UINT32_MAX);
     LOCAL_ITEMS(items);
-    if (s->capability_count > 0 || settings_number(s, SETTING_MAJORITY_OF) != 0) /* a client has neither */
+    if (s->capability_count > 0 || settings_number(s, SETTING_MAJORITY_OF) != 0) /* a mere client has neither */
         shown_add_shared(s, &(enum setting){SETTING_MAJORITY_OF}, 1, 0, &items);
     shown_add_shared(s, shown_by_cluster, sizeof shown_by_cluster / sizeof *shown_by_cluster, 0, &items);
     shown_add_shared(s, shown_by_role, sizeof shown_by_role / sizeof *shown_by_role, role, &items);

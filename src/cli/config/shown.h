@@ -11,11 +11,11 @@ struct settings;
 
 struct shown_value {
     char *text;
-    char *json; /* NULL if it is the text as a string */
+    char *json; /* the value as JSON, or NULL if that is just `text` as a string */
 };
 
-/* The secrets and services must have passed outside_check. The caller passes the result to shown_value_fini. Aborts if
- * out of memory. */
+/* Returns a setting's value for display. The secrets and services must have passed outside_check. The caller passes the
+ * result to shown_value_fini. Aborts if out of memory. */
 struct shown_value shown_value_of(const struct resolved *r, enum setting which);
 void shown_value_fini(struct shown_value *value);
 

@@ -13,12 +13,12 @@
 
 /* A place in which the store may lie. */
 struct store_path {
-    char text[2 * PATH_MAX]; /* if this is truncated, it is too long to be opened */
+    char text[2 * PATH_MAX]; /* the path; if it is truncated, it is too long to be opened anyway */
     bool exists;
     struct stat file;
 };
 
-/* An empty folder is the working directory. */
+/* Returns the place of `name` in a folder. An empty folder name means the working directory. */
 static struct store_path store_path_in(const char *folder, size_t len, const char *name)
 {
     struct store_path place = {.exists = false};

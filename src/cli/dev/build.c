@@ -132,7 +132,8 @@ static void dev_build_make_command(const struct dev_build *b, const struct dev_w
                       b->has_target ? DEV_BUILD_TARGET : "all");
 }
 
-/* CMake never deletes the output of a target that is renamed or removed. It links the others again. */
+/* Deletes the outputs of the last build if the set of targets may have changed. CMake never deletes the output of a
+ * target that is renamed or removed, and it links the others again. */
 static void dev_build_drop_old_targets(const struct dev_build *b, const struct dev_watch *w)
 {
     struct dev_words outputs = {0};
@@ -232,7 +233,7 @@ void dev_build_select_modules(const struct dev_words *outputs, const struct dev_
         struct module_file file;
         struct plugin_fault fault;
         if (modules->count > 0 && dev_build_place(path) != dev_build_place(modules->at[0]))
-            return; /* a later place may have copies */
+            return; /* the later places may have copies of the same modules */
         if (module_file_read(&file, path, &fault) == MESH_OK ? !file.elf.is_library : dev_words_has(loaded, path))
             dev_words_add(modules, "%s", path);
         module_file_fini(&file);
@@ -261,7 +262,7 @@ void dev_build_list_capabilities(const struct dev_words *modules, struct dev_wor
         snprintf(name, sizeof name, "%.*s", (int)strcspn(file, "."), file);
         if (dev_build_has_added_prefix(path, (int)(file - path), name) && !dev_words_has(capabilities, name + 3))
             dev_words_add(capabilities, "%s", name + 3);
-        if (!dev_words_has(capabilities, name)) /* also with the prefix, under which states may be saved */
+        if (!dev_words_has(capabilities, name)) /* the name with its prefix too, since states may be saved under it */
             dev_words_add(capabilities, "%s", name);
     }
 }
@@ -301,7 +302,8 @@ void dev_build_preload_sanitizers(void)
         dev_build_prepend("LD_PRELOAD", ubsan);
         dev_build_prepend("LD_PRELOAD", asan);
     }
-    /* An abort lets the node name the process. Each version of a module defines the same globals. */
+    /* With abort_on_error, the node can name the process at fault. Each version of a module defines the same globals,
+     * so the check for ODR violations is off. */
     dev_build_prepend("ASAN_OPTIONS", "abort_on_error=1:detect_odr_violation=0");
     dev_build_prepend("UBSAN_OPTIONS", "print_stacktrace=1");
 }

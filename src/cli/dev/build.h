@@ -4,9 +4,9 @@
 
 #include "cli/dev/watch.h"
 
-/* Starts zeroed. */
+/* The configuration and state of the builds. It starts zeroed. */
 struct dev_build {
-    const char *command; /* for the shell; NULL runs make or CMake */
+    const char *command; /* the shell command that builds; if NULL, make or CMake runs */
     bool asan;
     bool uses_cmake; /* at the last build, there was neither a command nor a Makefile */
     bool has_target; /* at the last build, the project had the target mesh-dev */

@@ -94,7 +94,8 @@ const char *dev_libraries_first_change(const struct dev_libraries *l)
     return NULL;
 }
 
-/* The program's own libraries are bound before any module is loaded. */
+/* Whether this program itself has loaded a library. Such a library is bound before any module is loaded, and so uses no
+ * module's symbols. */
 static bool dev_libraries_is_of_program(const char *path)
 {
     void *handle = dlopen(path, RTLD_LAZY | RTLD_NOLOAD);

@@ -9,19 +9,19 @@
 
 struct dev_library {
     char *path;
-    uint64_t stamp; /* at the last scan */
-    uint64_t hash;  /* of the loaded contents; 0 if unknown, so that any new file counts as a change */
+    uint64_t stamp; /* the file's stamp at the last scan */
+    uint64_t hash;  /* the hash of the loaded contents; 0 if unknown, so that any new file counts as a change */
     bool has_changed;
 };
 
-/* Starts zeroed. */
+/* A list of libraries. It starts zeroed. */
 struct dev_libraries {
     struct dev_library *at;
     size_t count, capacity;
     mesh_reason binding; /* which library uses which symbol of a module, or "" */
 };
 
-/* Adds those that a process has loaded since the last call. Does nothing if there is no such process. */
+/* Adds the libraries that a process has loaded since the last call. Does nothing if there is no such process. */
 void dev_libraries_learn(struct dev_libraries *l, pid_t node);
 
 /* Returns true if any file differs from the previous scan. A missing one does not count until it is back. */

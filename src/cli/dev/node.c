@@ -33,7 +33,7 @@ enum {
     DEV_NODE_PORTS = 100,
     DEV_NODE_COOKIE_BYTES = 16,
     DEV_NODE_POLL_MS = 10,
-    DEV_NODE_START_MS = 10 * 60 * 1000, /* it may wait for peers */
+    DEV_NODE_START_MS = 10 * 60 * 1000, /* long, since the node may wait for peers */
     DEV_NODE_TRIAL_MS = 60000,
 };
 
@@ -74,7 +74,7 @@ static void dev_node_default(struct dev_node *n, enum setting which, const char 
 {
     if (dev_node_has(n, which))
         return;
-    (void)dev_node_put(n, which, value); /* the node reports an invalid one */
+    (void)dev_node_put(n, which, value); /* the node itself reports an invalid value */
     dev_words_add(&n->flags, "--%s=%s", setting_defs[which].flag, value);
 }
 
@@ -83,7 +83,7 @@ static void dev_node_make_private(struct dev_node *n)
     char cookie[2 * DEV_NODE_COOKIE_BYTES + 1];
     dev_node_default(n, SETTING_NAME, DEV_FOLDER_NODE);
     dev_node_default(n, SETTING_NO_EPMD, "true");
-    n->chooses_port = dev_node_put(n, SETTING_PORT, "1"); /* for the validation only */
+    n->chooses_port = dev_node_put(n, SETTING_PORT, "1"); /* a placeholder for the validation */
     n->has_own_cookie = !dev_node_has(n, SETTING_COOKIE_FILE) && text_random_hex(cookie, sizeof cookie) &&
                         dev_node_put(n, SETTING_COOKIE, cookie);
 }
@@ -104,7 +104,7 @@ static void dev_node_add_defaults(struct dev_node *n)
         dev_node_default(n, SETTING_HTTP_PAGE, "page");
     if (n->resolved->settings.values[SETTING_PUBLIC_HOOKS].count > 0 && !dev_node_has(n, SETTING_PUBLIC))
         dev_node_default(n, SETTING_HTTP_HOOKS, "true");
-    n->chooses_http = dev_node_put(n, SETTING_HTTP, DEV_NODE_HOST ":1"); /* for the validation only */
+    n->chooses_http = dev_node_put(n, SETTING_HTTP, DEV_NODE_HOST ":1"); /* a placeholder for the validation */
 }
 
 /* ---- Ports ---- */
@@ -128,7 +128,7 @@ static uint16_t dev_node_try_bind(const char *address, int *kept)
     else
         close(fd);
     errno = why;
-    return bound ? ntohs(at.address.v4.sin_port) : 0; /* IPv6 has it in the same place */
+    return bound ? ntohs(at.address.v4.sin_port) : 0; /* an IPv6 address has its port in the same place */
 }
 
 static bool dev_node_is_free(const struct dev_node *n, unsigned port)
@@ -255,7 +255,8 @@ static _Noreturn void dev_node_exec_run(const struct dev_node *n, const struct d
     dev_words_add_all(&words, flags);
     if (n->asan)
         dev_build_preload_sanitizers();
-    /* By its own path, the process gets the name "mesh". That path is gone if the program has been replaced. */
+    /* The program runs by its real path, so that the process gets the name "mesh". That path is gone if the program has
+     * been replaced. */
     dev_child_exec(realpath(DEV_NODE_PROGRAM, program) != NULL ? program : DEV_NODE_PROGRAM, &words);
 }
 
@@ -307,7 +308,7 @@ static bool dev_node_check_child(pid_t *pid, const char *who)
     return false;
 }
 
-/* Closes `notify`. */
+/* Waits until the child reports that it is ready, and returns whether it has. Closes `notify`. */
 static bool dev_node_await_ready(pid_t *pid, const char *who, int notify, uint32_t timeout_ms)
 {
     const uint64_t end_ms = os_now_ms() + timeout_ms;

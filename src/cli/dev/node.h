@@ -7,14 +7,14 @@
 
 struct dev_node {
     struct resolved *resolved;
-    struct dev_words flags; /* the user's, and then the defaults that are the same for each start */
+    struct dev_words flags; /* the user's flags, and then the defaults that are the same for each start */
     bool asan;
-    bool has_own_store;   /* the one in DEV_FOLDER */
-    bool has_own_cookie;  /* it is generated, and passed in the environment */
-    bool chooses_port;    /* for peers and clients, at each start */
+    bool has_own_store;   /* the node uses the store in DEV_FOLDER */
+    bool has_own_cookie;  /* the cookie is generated, and passed in the environment */
+    bool chooses_port;    /* the port for peers and clients is chosen anew at each start */
     bool chooses_http;    /* the user gave no --http */
     bool was_killed;      /* a stop needed SIGKILL, and no node has been ready since */
-    uint16_t http_port;   /* the chosen one; 0 before the first start */
+    uint16_t http_port;   /* the chosen HTTP port; 0 before the first start */
     int http_reservation; /* a socket that keeps other `mesh dev` from choosing that port, or -1 */
     pid_t pid;            /* 0 if no node runs */
 };
@@ -42,7 +42,7 @@ bool dev_node_can_load(const struct dev_node *n, const struct dev_words *modules
 /* Returns false and prints the cause if the node has just ended. */
 bool dev_node_check(struct dev_node *n);
 
-/* Does nothing if no node runs. */
+/* Stops the node. Does nothing if no node runs. */
 void dev_node_stop(struct dev_node *n);
 
 void dev_node_print_addresses(const struct dev_node *n);

@@ -15,7 +15,7 @@
 #include "base/util/bytes.h"
 
 enum {
-    DEV_WATCH_MAX_ENTRIES = 100000, /* of all folders in one scan */
+    DEV_WATCH_MAX_ENTRIES = 100000, /* the limit for all folders of one scan together */
     DEV_WATCH_MAX_DEPTH = 32,
     /* Values of dev_source.rebuilds. A file that has changed between builds is probably saved by an editor. */
     DEV_WATCH_REBUILDS = 3,
@@ -26,7 +26,7 @@ struct dev_scan {
     struct dev_source *sources;
     size_t count, capacity, entries;
     bool is_truncated;
-    struct stat folders[DEV_WATCH_MAX_DEPTH]; /* those being read, so that a symbolic link cannot form a cycle */
+    struct stat folders[DEV_WATCH_MAX_DEPTH]; /* the folders being read, so that a symbolic link cannot form a cycle */
     size_t depth;
 };
 
@@ -42,7 +42,8 @@ uint64_t dev_watch_stamp(const struct stat *s)
     return stamp != 0 ? stamp : 1;
 }
 
-/* A list of names excludes the backups of editors, and logs or other outputs that would cause endless builds. */
+/* Whether a file is a source. A fixed list of names and extensions excludes the backups of editors, and logs or other
+ * outputs that would cause endless builds. */
 static bool dev_watch_is_source(const char *name)
 {
     static const char *const names[] = {"Makefile", "makefile", "GNUmakefile", "CMakeLists.txt", "meson.build"};

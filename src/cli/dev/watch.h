@@ -11,12 +11,12 @@
 
 struct dev_source {
     char *path;
-    uint64_t stamp, built_stamp; /* at the last scan, and when the last build began; 0 if the file was missing */
+    uint64_t stamp, built_stamp; /* the stamps at the last scan and at the start of the last build; 0 if missing */
     bool is_stale;               /* no build has succeeded since it changed */
-    unsigned rebuilds;           /* consecutive builds that a change during a build may still cause */
+    unsigned rebuilds;           /* how many more builds in a row this file may cause by changing during a build */
 };
 
-/* Starts zeroed. */
+/* The watched files. It starts zeroed. */
 struct dev_watch {
     struct dev_words roots;
     struct dev_source *sources; /* sorted by path */

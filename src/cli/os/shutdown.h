@@ -20,7 +20,8 @@ bool shutdown_watch_signals(void);
 /* Waits until that thread has taken a signal. Returns false on timeout. */
 bool shutdown_await(uint32_t timeout_ms);
 
-/* Log the beginning and the end of a node's stop, if a signal has caused it. A failed start ends with its error. */
+/* These log the beginning and the end of a node's stop, if a signal has caused it. The log of a failed start ends with
+ * its error instead. */
 void shutdown_log_begin(struct logger *log);
 void shutdown_log_end(struct logger *log, int exit_code);
 

@@ -13,7 +13,7 @@ enum { SHELL_MAX_VARIABLES = 256, SHELL_NAME_SIZE = 64 };
 
 struct shell_variable {
     char name[SHELL_NAME_SIZE];
-    mesh_term value; /* owned */
+    mesh_term value; /* the variable owns its value */
 };
 
 struct shell_session {

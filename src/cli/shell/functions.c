@@ -27,7 +27,7 @@ struct shell_call {
     mesh_buf *out;
     struct shell_call_error *error;
     mesh_term args[SHELL_MAX_ARITY];
-    char names[SHELL_MAX_ARITY][MESH_NAME_SIZE]; /* of the arguments that are names */
+    char names[SHELL_MAX_ARITY][MESH_NAME_SIZE]; /* the texts of the arguments that are names */
     struct shell_request request;
     mesh_bytes id;
     uint32_t shard;
@@ -330,7 +330,8 @@ static int shell_function_rpc(const struct shell_call *c)
         return mesh_put_term(c->out, mesh_buf_term(&value));
     if (error == MESH_ECRASHED)
         return mesh_build(c->out, "{:badrpc, ~t}", mesh_buf_term(&value));
-    const bool is_down = error == MESH_ELOST || error == MESH_EINVAL; /* the second: this node has joined no cluster */
+    /* MESH_EINVAL means that this node has joined no cluster. */
+    const bool is_down = error == MESH_ELOST || error == MESH_EINVAL;
     return mesh_build(c->out, "{:badrpc, ~a}", is_down ? "nodedown" : shell_function_reason_of(error, name));
 }
 

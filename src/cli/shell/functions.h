@@ -16,9 +16,10 @@ struct shell_function {
     const char *module; /* in shell syntax: "Mesh", ":rpc" */
     const char *name;
     uint32_t arity;
-    const char *arg_kinds; /* for each: r request, c capability, n node, m module, f function, i id, s shard, - other */
-    const char *usage;     /* "Mesh.shard_for(id)" */
-    const char *summary;   /* complete sentences */
+    /* A letter for each argument: r request, c capability, n node, m module, f function, i id, s shard, - other. */
+    const char *arg_kinds;
+    const char *usage;   /* "Mesh.shard_for(id)" */
+    const char *summary; /* complete sentences */
     int (*run)(const struct shell_call *call);
 };
 

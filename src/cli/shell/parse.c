@@ -195,7 +195,8 @@ static size_t shell_parse_bits(const struct shell_parser *p)
     return 0;
 }
 
-/* Decodes the next len bytes with mesh_parse. `key`: they are a keyword key, so prepend a colon to get an atom. */
+/* Decodes the next len bytes with mesh_parse. If `key` is set, they are a keyword key, and a colon is prepended to get
+ * an atom. */
 static int shell_parse_literal(struct shell_parser *p, size_t len, bool key, uint32_t *out)
 {
     struct shell_tree *t = p->tree;

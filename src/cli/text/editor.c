@@ -110,7 +110,7 @@ static unsigned char editor_drop(EditLine *line, int key)
     const LineInfo *typed = el_line(line);
     (void)key;
     editor_of(line)->dropped = true;
-    el_cursor(line, (int)(typed->lastchar - typed->cursor)); /* bytes, so at least the number of characters */
+    el_cursor(line, (int)(typed->lastchar - typed->cursor)); /* a count of bytes, so it reaches the end of the line */
     el_insertstr(line, "^C");
     el_push(line, "\n");
     return CC_REFRESH;

@@ -15,13 +15,14 @@ struct quoted {
 /* Returns the number of leading bytes that may be shown of a URL or a path: it stops before credentials and a query. */
 size_t secrets_visible_in_url(const char *text, size_t len);
 
-/* Likewise, but it also stops before a URL's path, where webhooks and bots have their key. */
+/* Like secrets_visible_in_url, but it also stops before a URL's path, where webhooks and bots have their key. */
 size_t secrets_visible_before_path(const char *text, size_t len);
 
-/* Likewise for any text: it also stops after a word such as "password" or "cookie". */
+/* Like secrets_visible_before_path, for any text. It also stops after a word such as "password" or "cookie". */
 size_t secrets_visible(const char *text, size_t len);
 
-/* Likewise for what may be a URL or a store. Other values, such as "token-x", are visible in full. */
+/* Returns the number of leading bytes that may be shown of a value that may be a URL or a store's address. Other
+ * values, such as "token-x", are visible in full. */
 size_t secrets_visible_in_value(const char *value);
 
 /* Like text_quote, for the part that secrets_visible allows. */

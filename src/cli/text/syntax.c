@@ -20,7 +20,7 @@ bool syntax_is_text(const char *text, size_t len)
         uint32_t c = 0;
         (void)utf8_read((const uint8_t *)text + at, len - at, &c);
         at += text_next_char(text + at, len - at, &width);
-        if (width < 0 && (!utf8_is_invisible(c) || c == 0x2028 || c == 0x2029)) /* some scripts need joiners */
+        if (width < 0 && (!utf8_is_invisible(c) || c == 0x2028 || c == 0x2029)) /* some writing systems need joiners */
             return false;
     }
     return true;
@@ -196,7 +196,8 @@ static bool syntax_is_origin(const char *text, size_t len)
 }
 
 static const struct {
-    bool (*accepts)(const char *text, size_t len); /* gets only what syntax_is_text accepts; NULL: all of that */
+    /* Gets only texts that syntax_is_text accepts. If it is NULL, all of those are valid. */
+    bool (*accepts)(const char *text, size_t len);
     const char *expected;
 } syntax_rules[] = {
     [SYNTAX_ANY] = {NULL, "a string without control characters"},

@@ -18,7 +18,7 @@ enum setting_syntax {
     SYNTAX_ADDRESS, /* IPv4 or IPv6 */
     SYNTAX_LABEL,   /* one DNS label, or the part of a node name before the @ */
     SYNTAX_DOMAIN,  /* DNS name */
-    SYNTAX_SERVICE, /* of Kubernetes: SERVICE or _PORT._tcp.SERVICE */
+    SYNTAX_SERVICE, /* a Kubernetes service: SERVICE or _PORT._tcp.SERVICE */
     SYNTAX_SERVER,  /* ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT */
     SYNTAX_COOKIE,  /* printable ASCII, at most 255 characters */
     SYNTAX_ENDPOINT,
@@ -26,7 +26,7 @@ enum setting_syntax {
     SYNTAX_URL,        /* HTTP or HTTPS, without user information */
     SYNTAX_HEADER,     /* HTTP header, NAME: VALUE */
     SYNTAX_EXPOSURE,   /* CAPABILITY:MODULE[=WHO] */
-    SYNTAX_ORIGIN,     /* of a web page, or an asterisk */
+    SYNTAX_ORIGIN,     /* the origin of a web page, or an asterisk */
 };
 
 /* Validates len arbitrary bytes. */

@@ -37,7 +37,7 @@ bool text_random_hex(char *out, size_t size)
 
 void text_use_utf8(void)
 {
-    setlocale(LC_CTYPE, "C.UTF-8"); /* in glibc since 2.35, and in Debian's long before */
+    setlocale(LC_CTYPE, "C.UTF-8"); /* glibc has this locale since 2.35, and Debian had it long before */
 }
 
 size_t text_next_char(const char *text, size_t len, int *width)

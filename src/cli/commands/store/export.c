@@ -26,11 +26,11 @@ static const char cli_export_description[] =
     "with -, the export goes to standard output.\n";
 
 struct cli_export {
-    struct transfer_run transfer; /* first, for transfer_flags */
+    struct transfer_run transfer; /* must be the first field, for transfer_flags */
     FILE *to;
     mesh_buf line;
-    bool shows_progress; /* the records do not go to the terminal */
-    mesh_reason why;     /* of the sink's error, or "" */
+    bool shows_progress; /* progress is shown, since the records do not go to the terminal */
+    mesh_reason why;     /* the reason why a record could not be written, or "" */
 };
 
 static const struct flag cli_export_flags[] = {{"with-types", NULL,
@@ -74,7 +74,7 @@ static int cli_export_create(struct cli_export *e)
     if (fd < 0)
         return transfer_fail(t, "cannot create %s: %s", t->file, strerror(errno));
     for (size_t i = 0; i < ARRAY_LENGTH(signals); i++)
-        if (signal(signals[i], cli_export_on_signal) == SIG_IGN) /* as under nohup */
+        if (signal(signals[i], cli_export_on_signal) == SIG_IGN) /* an ignored signal stays ignored, as under nohup */
             signal(signals[i], SIG_IGN);
     e->to = text_check_alloc(fdopen(fd, "w"));
     /* A store on a full disk is recovered in TMPDIR, and /tmp may be on that disk too. */
@@ -136,7 +136,7 @@ static int cli_export_on_record(void *context, mesh_term record)
     return MESH_OK;
 }
 
-/* Pipes and terminals cannot be synced. */
+/* Writes the end of the export, and syncs it. It is no error that pipes and terminals cannot be synced. */
 static int cli_export_end(struct cli_export *e)
 {
     if (e->transfer.result.records == 0)
@@ -187,7 +187,7 @@ static int cli_export_run(struct invocation *in)
         code = cli_export_create(e);
     if (code != EXIT_DONE)
         return code;
-    signal(SIGPIPE, SIG_IGN); /* both become errors of a write */
+    signal(SIGPIPE, SIG_IGN); /* both signals become errors of a write */
     signal(SIGXFSZ, SIG_IGN);
     e->shows_progress = !terminal_is(e->to);
     code = cli_export_write(e);

@@ -23,9 +23,9 @@ static const char cli_forget_description[] =
 struct cli_forget {
     struct client *client;
     const char *capability, *module;
-    bool deletes;             /* --yes; otherwise it only counts */
-    uint64_t processes, keys; /* counted, or deleted */
-    uint64_t posts;           /* that remain: undelivered, or returned and dead */
+    bool deletes;             /* --yes was given; otherwise the command only counts */
+    uint64_t processes, keys; /* the numbers that were counted or deleted */
+    uint64_t posts;           /* the posts that remain: undelivered ones, and returned ones that are dead */
 };
 
 static const struct flag cli_forget_flags[] = {
@@ -63,7 +63,8 @@ static int cli_forget_process(const struct cli_forget *f, const char *id)
 
 /* ---- A whole module ---- */
 
-/* Counts the ids of a page, and forgets each if f->deletes is set. *last: the cursor, with len 0 at the end. */
+/* Counts the ids of a page, and forgets each if f->deletes is set. Sets *last to the cursor, whose len is 0 after the
+ * last page. */
 static int cli_forget_page(struct cli_forget *f, const char *function, mesh_term page, mesh_term *last)
 {
     mesh_term list;
@@ -97,7 +98,8 @@ static int cli_forget_each(struct cli_forget *f, const struct stores_store *stor
     }
 }
 
-/* A process that is not durable may be in no store until it stops. So this must precede the listing of the stores. */
+/* Counts or forgets the processes that run on one node. A process that is not durable may be in no store until it
+ * stops, so this must precede the listing of the stores. */
 static int cli_forget_running(struct cli_forget *f, const struct view_node *node)
 {
     if (!node->answered ||
@@ -172,7 +174,8 @@ static void cli_forget_report(const struct cli_forget *f)
                 f->posts);
 }
 
-/* A snapshot that only a node has is in no listing, and would be saved after the deletion. */
+/* Fails if a node has snapshots of the module that its store has not confirmed. Such a snapshot appears in no listing,
+ * and would be saved after the deletion. */
 static int cli_forget_check_saved(const struct client *c, const struct view *view)
 {
     for (const struct view_node *n = view->nodes; n < view->nodes + view->count; n++) {
@@ -185,7 +188,8 @@ static int cli_forget_check_saved(const struct client *c, const struct view *vie
     return EXIT_DONE;
 }
 
-/* A process is forgotten by the node that serves it, which leaves a copy in another store. */
+/* Checks that a store has no processes of the module left. A process is forgotten by the node that serves it, so a copy
+ * in another store remains. */
 static int cli_forget_check_empty(const struct cli_forget *f, const struct stores_store *store)
 {
     struct cli_forget rest = {f->client, f->capability, f->module, .deletes = false};
@@ -231,7 +235,8 @@ static int cli_forget_module(struct cli_forget *f)
 static int cli_forget_check(struct invocation *in)
 {
     const struct cli_forget *f = in->options;
-    if (in->words[2] != NULL && f->deletes) /* or an empty variable would forget the module */
+    /* If a script could pass --yes with an id, an empty variable for that id would forget the whole module. */
+    if (in->words[2] != NULL && f->deletes)
         return command_usage_error(&command_forget, "--yes is only for a whole module, without an id");
     return EXIT_DONE;
 }

@@ -27,9 +27,9 @@ enum { IDS_TAGGED_LIMIT_MAX = 9999999, IDS_TAGGED_WIDTH_MAX = 40 };
 struct ids_tagged {
     const char *given_tag, *module, *from, *to, *value_prefix;
     bool reverse;
-    char tag[MESH_NAME_SIZE]; /* "" without --tag */
+    char tag[MESH_NAME_SIZE]; /* the tag's name, or "" without --tag */
     struct find_text conditions;
-    uint32_t limit; /* 0: none */
+    uint32_t limit; /* the most ids to list, or 0 for no limit */
 };
 
 static const struct flag cli_ids_flags[] = {
@@ -51,10 +51,10 @@ struct ids_listing {
     const struct ids_tagged *request;
     struct client *client;
     const char *capability, *id_prefix;
-    char module[MESH_NAME_SIZE]; /* that a query by tag names */
+    char module[MESH_NAME_SIZE]; /* the module that the current query by tag names */
     uint64_t printed;
     bool has_warned;
-    size_t module_width, id_width; /* from the first page that has a row; the second only with --tag */
+    size_t module_width, id_width; /* column widths, from the first page that has a row; id_width only with --tag */
 };
 
 static void cli_ids_print_cell(mesh_bytes text, size_t width)
@@ -63,7 +63,7 @@ static void cli_ids_print_cell(mesh_bytes text, size_t width)
     printf("%*s", (int)(text.len < width ? width - text.len + 2 : 2), "");
 }
 
-/* value: of the tag, as text or JSON; its data is NULL without --tag. */
+/* Prints one row. `value` is the tag's value, as text or JSON; its data is NULL without --tag. */
 static void cli_ids_print(struct ids_listing *l, mesh_bytes module, mesh_bytes id, mesh_bytes value)
 {
     const bool is_first = l->printed++ == 0, has_value = value.data != NULL;
@@ -237,7 +237,7 @@ static int ids_tagged_list_module(struct ids_listing *l)
     LOCAL_BUF(reply);
     do {
         const int rc = ids_tagged_build_args(l, cursor, &args);
-        mesh_buf_fini(&reply); /* which has the cursor */
+        mesh_buf_fini(&reply); /* only now, because the cursor points into the reply */
         code = rc == MESH_OK ? stores_call_holder(l->client, "tagged", mesh_buf_term(&args), &reply)
                              : client_fail(l->client, mesh_strerror(rc));
         code = code == EXIT_DONE ? ids_tagged_print_page(l, mesh_buf_term(&reply), &cursor) : code;
@@ -245,7 +245,8 @@ static int ids_tagged_list_module(struct ids_listing *l)
     return code;
 }
 
-/* Advances l->module to the next module that has saved state, by listing from its last possible id. "": none. */
+/* Advances l->module to the next module that has saved state, by listing from its last possible id. Sets it to "" if
+ * there is none. */
 static int ids_tagged_next_module(struct ids_listing *l)
 {
     char last[MESH_ID_MAX];

@@ -30,13 +30,13 @@ static const char cli_import_description[] =
     "copies it to TMPDIR first.\n";
 
 struct cli_import {
-    struct transfer_run transfer; /* first, for transfer_flags */
+    struct transfer_run transfer; /* must be the first field, for transfer_flags */
     bool edited, overwrite, keep;
-    const char *name; /* of the input, for errors */
+    const char *name; /* the name of the input, for error messages */
     FILE *from;
     off_t begin, size; /* where the input begins in its file, and its length; begin is -1 for a pipe */
     struct export_reader reader;
-    mesh_term first; /* the first record, or none, while has_first */
+    mesh_term first; /* the first record, if any, which is read ahead; valid while has_first is set */
     bool has_first;
 };
 
@@ -129,7 +129,7 @@ static int cli_import_next(void *context, mesh_term *record, uint64_t *line)
 
 /* ---- Importing ---- */
 
-/* wrote: the store may have been changed. */
+/* Reports an error of the import. `wrote` says that the store may already have been changed. */
 static int cli_import_report_error(struct cli_import *im, int rc, const mesh_reason *why, bool wrote)
 {
     struct transfer_run *t = &im->transfer;
@@ -222,7 +222,7 @@ static int cli_import_run(struct invocation *in)
 {
     struct cli_import *im = in->options;
     const bool writes = !im->transfer.options.dry_run;
-    signal(SIGXFSZ, SIG_IGN); /* it becomes an error of a write */
+    signal(SIGXFSZ, SIG_IGN); /* the signal becomes an error of a write */
     int code = cli_import_open(im);
     if (code == EXIT_DONE && writes && im->begin < 0 && im->overwrite)
         code = cli_import_spool(im);

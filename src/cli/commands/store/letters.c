@@ -37,7 +37,7 @@ struct cli_letters {
     uint32_t limit;
     bool retry, drop, force, lift, confirmed;
     struct stores stores;
-    const struct stores_store *store; /* that is being listed */
+    const struct stores_store *store; /* the store that is being listed */
     struct letter_list list;
     bool more, malformed;
 };
@@ -179,7 +179,7 @@ static int cli_letters_send(const struct cli_letters *s, const struct stores_sto
     }
 }
 
-/* A post's delay after a failed attempt is kept by its receiver. */
+/* Asks the receiver of a post to retry it, because the receiver keeps the post's delay after a failed attempt. */
 static int cli_letters_retry_at_receiver(const struct cli_letters *s, const struct listed_letter *l)
 {
     mesh_bytes to[3];
@@ -240,7 +240,7 @@ static int cli_letters_edit_process(const struct cli_letters *s, struct listed_l
     return code;
 }
 
-/* The letters are the quarantines of one id, in several builds. */
+/* Lifts the quarantine of one id. The letters are that id's quarantines in several builds. */
 static int cli_letters_lift(const struct cli_letters *s, struct listed_letter *const *letters, size_t count)
 {
     LOCAL_BUF(args);
@@ -298,7 +298,8 @@ static int cli_letters_edit(const struct cli_letters *s)
     return cli_letters_explain(s->client, list) == EXIT_DONE ? code : EXIT_FAILED;
 }
 
-/* An id's signals are still counted after its quarantine has ended, so a lift that names it needs no selection. */
+/* Lifts an id that is not listed as quarantined. An id's fatal signals are still counted after its quarantine has
+ * ended, so a lift that names the id resets that count. */
 static int cli_letters_lift_unlisted(const struct cli_letters *s)
 {
     struct client *c = s->client;

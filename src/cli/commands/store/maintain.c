@@ -119,7 +119,7 @@ const struct command command_backup = {
     cli_backup_description,
     .traits = COMMAND_CLIENT,
     .words = {.min = 1, .max = 1, .are_files = true, .missing = "the name of a new file"},
-    .options_size = PATH_MAX, /* the absolute path */
+    .options_size = PATH_MAX, /* the options are just the absolute path */
     .timeout_ms = CLI_BACKUP_MS,
     .check = cli_backup_check,
     .run = cli_backup_run};

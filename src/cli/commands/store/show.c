@@ -26,12 +26,12 @@ enum { SHOW_TABLES_LIMIT = 50, SHOW_TABLES_LIMIT_MAX = 1000 };
 
 struct show_tables_list {
     struct columns *columns;
-    uint64_t listed, total; /* a node lists only the first ones */
+    uint64_t listed, total; /* the entries listed, and all entries; a node lists only the first ones */
 };
 
 struct show_tables_request {
     const char *table;
-    const char *from; /* NULL: the first key, or in reverse the last */
+    const char *from; /* the key to start at; NULL for the first key, or in reverse for the last */
     bool reverse;
     uint32_t limit;
 };
@@ -54,7 +54,7 @@ static void show_tables_nest(struct columns *row, struct columns *inner)
     FILE *to = text_check_alloc(open_memstream(&json, &len));
     columns_print_json(inner, to);
     fclose(to);
-    ((char *)text_check_alloc(json))[len - 1] = '\0'; /* the line feed */
+    ((char *)text_check_alloc(json))[len - 1] = '\0'; /* removes the final line feed */
     columns_text(row, mesh_str(""));
     columns_json(row, json);
     free(json);
@@ -115,7 +115,7 @@ static void show_tables_print_list(const struct client *c, const struct show_tab
 
 struct show_tables_reply {
     uint64_t count;
-    mesh_bytes next; /* data NULL: this is the last page */
+    mesh_bytes next; /* the key of the next page; its data is NULL on the last page */
     struct columns *rows;
     uint32_t listed, truncated;
 };
@@ -309,7 +309,7 @@ static void cli_show_put_status(const struct client *c, struct columns *t, const
     cli_show_put_time(t, process->saved_ms);
 }
 
-enum { CLI_SHOW_COLUMNS = 6 }; /* JSON has the tags, tables and fetches in further ones */
+enum { CLI_SHOW_COLUMNS = 6 }; /* JSON has further columns for the tags, tables and fetches */
 
 static int cli_show_print(const struct client *c, const struct cli_show_process *process)
 {
