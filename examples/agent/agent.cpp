@@ -30,7 +30,7 @@ MESH_FIELDS(turn, id, question, answer, ending);
 MESH_FIELDS(conversation, history, current);
 // clang-format on
 
-constexpr std::size_t kept_turns = 1000;
+constexpr std::size_t kept_turns = 1000, max_id_bytes = 64;
 
 struct agent {
     mesh::log<turn> history{"history", mesh::keep_last(kept_turns)};
@@ -52,8 +52,10 @@ struct agent {
     }
     void ask(mesh::process &self, const mesh::client &, const question &asked)
     {
-        if (asked.id.empty() || asked.text.empty())
-            mesh::refuse(422, "A question needs an id and a text.");
+        if (asked.id.empty() || asked.id.size() > max_id_bytes)
+            mesh::refuse(422, "The id is empty or too long.");
+        if (asked.text.empty())
+            mesh::refuse(422, "The question is empty.");
         if (ids.contains(asked.id)) // a repeat
             return;
         if (self.is_fetching("answer"))

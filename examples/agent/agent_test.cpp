@@ -35,6 +35,7 @@ static void every_tab_hears_the_answer(mesh::test &test)
     const auto chat = test.get<agent>("agents", "tabs");
     mesh::test_client first = test.connect("ada"), second = test.connect("ada");
     CHECK(first.join(chat) && first.push("ask", question{"1", ""}).status == 422);
+    CHECK(first.push("ask", question{std::string(MESH_TABLE_KEY_MAX + 1, 'x'), "Hi"}).status == 422);
     CHECK(first.push("ask", question{"1", "Hi"}) && first.push("ask", question{"1", "Hi"})); // a repeat starts nothing
     const mesh::test_fetch model = test.next_fetch();
     CHECK(model.url() == "https://model.test/v1/chat/completions" && model.header("authorization") == "Bearer sk-1");
