@@ -111,6 +111,19 @@ static void an_answer_with_a_gap_is_not_complete(mesh::test &test)
     CHECK(saved.answer == "44" && saved.ending.rfind("error: ", 0) == 0);
 }
 
+static void an_id_is_kept_as_long_as_its_turn(mesh::test &test)
+{
+    mesh::test_client tab = test.connect("ada");
+    const auto is_new = [&](std::size_t id) {
+        CHECK(tab.push("ask", question{std::to_string(id), "Hi"}) && tab.push("stop"));
+        return !heard(tab).empty();
+    };
+    CHECK(tab.join(test.get<agent>("agents", "long")));
+    for (std::size_t id = 1; id <= kept_turns + 1; id++)
+        CHECK(is_new(id));
+    CHECK(!is_new(2) && is_new(1));
+}
+
 int main()
 {
     mesh::test test;
@@ -125,4 +138,5 @@ int main()
     an_answer_finishes_after_a_kill(test);
     the_history_says_how_each_answer_ended(test);
     an_answer_with_a_gap_is_not_complete(test);
+    an_id_is_kept_as_long_as_its_turn(test);
 }

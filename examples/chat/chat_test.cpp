@@ -102,6 +102,22 @@ static void a_repeat_adds_no_line(mesh::test &test)
     CHECK(bob.push("say", hello).as<line>().number == 2); // each sender has its own ids
 }
 
+static void an_id_is_kept_as_long_as_its_line(mesh::test &test)
+{
+    mesh::test_client ada = test.connect("ada");
+    const auto number_of = [&](std::size_t id) {
+        const std::uint64_t number = ada.push("say", message{std::to_string(id), "hello"}).as<line>().number;
+        while (ada.next()) {
+        }
+        return number;
+    };
+    CHECK(ada.join(test.get<room>("chat", "archive")));
+    for (std::size_t id = 1; id <= kept_lines + 1; id++)
+        CHECK(number_of(id) == id);
+    CHECK(number_of(2) == 2);              // the oldest line that remains
+    CHECK(number_of(1) == kept_lines + 2); // its id went with its line
+}
+
 int main()
 {
     mesh::test_options options;
@@ -117,4 +133,5 @@ int main()
     a_full_room_admits_nobody(test);
     history_survives_a_kill(test);
     a_repeat_adds_no_line(test);
+    an_id_is_kept_as_long_as_its_line(test);
 }
