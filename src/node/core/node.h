@@ -75,9 +75,9 @@ struct mesh_node {
 /* Whether the node is in this phase or a later one. Any thread. NODE_SENDING_CASTS and NODE_SENDING_OUTPUT begin under
  * the membership's lock, so the answer for them does not change while that is held. Sequentially consistent: pairs with
  * leaving_set_phase, as leaving_begin_rpc requires. */
-static inline bool node_has_reached(const struct mesh_node *node, enum node_phase phase)
+static inline bool node_has_reached(const struct mesh_node *n, enum node_phase phase)
 {
-    return atomic_load_explicit(&node->phase, memory_order_seq_cst) >= phase;
+    return atomic_load_explicit(&n->phase, memory_order_seq_cst) >= phase;
 }
 
 /* Returns the exporter of trace spans, or NULL. Any thread. Acquire: pairs with the release in node_export. */
