@@ -24,7 +24,7 @@ function renderLine({number, at, from, text}) {
     const heading = element("p", "from", element("bdi", "", from), element("time", "", times.format(at)));
     const line = element("article", from === me ? "mine" : "", heading, element("p", "text", text));
     line.lastChild.dir = "auto";
-    line.dataset.number = number;
+    Object.assign(line.dataset, {number, at});
     return line;
 }
 
@@ -72,10 +72,17 @@ function showLines(lines) {
     $("earlier").hidden = oldestNumber() <= 1;
 }
 
+/** Whether the room's newest lines contradict the page's, because the room was deleted and numbers its lines anew. */
+function isNewHistory(lines) {
+    const last = $("lines").lastChild;
+    const contradicts = ({number, at}) => number === numberOf(last) && String(at) !== last.dataset.at;
+    return numberOf(last) > (lines.at(-1)?.number ?? 0) || lines.some(contradicts);
+}
+
 function showWelcome({lines, ...people}) {
     isJoined = true;
     $("notice").textContent = "";
-    if (numberOf($("lines").lastChild) > (lines.at(-1)?.number ?? 0)) $("lines").replaceChildren(); // a new history
+    if (isNewHistory(lines)) $("lines").replaceChildren();
     showLines(lines);
     showPeople(people);
     fillGap();

@@ -3,6 +3,7 @@
  *   chat.mjs [WORDS]    only the tests whose names contain WORDS
  * SCREENSHOTS=FOLDER keeps pictures, of which chat.png is that of the manual. */
 import {strict as assert} from "node:assert";
+import {readdirSync, rmSync} from "node:fs";
 import {finish, home, launchChromium, PATIENCE_MS, pagePort, publicPort, start, test, until} from "./live_stage.mjs";
 import {findFaintTexts, interceptSockets, sees} from "./pages.mjs";
 
@@ -270,6 +271,27 @@ await testFault("a reader keeps the place across a reconnect, and misses nothing
     await Promise.all([hears(member, missed[0]), hears(member, missed.at(-1))]);
     assert.deepEqual(await linesOf(member), [...old, ...missed]);
     assert(Math.abs((await line.boundingBox()).y - place) < 2, "the line has moved");
+});
+
+await testFault("a page drops the lines of a history that was deleted", async (owner, member, link) => {
+    await submit(owner, "old 0", "old 1");
+    await hears(member, "old 1");
+    await link.cut();
+    demo.kill("SIGSTOP"); // delays the restart
+    try {
+        process.kill(nodePid(), "SIGKILL");
+        await sees(owner, "Reconnecting…");
+        for (const file of readdirSync(`${home}/chat`)) if (file.startsWith("chat.db")) rmSync(`${home}/chat/${file}`);
+    } finally {
+        demo.kill("SIGCONT");
+    }
+    await sees(owner, "1 online");
+    await invite(owner, "Bob");
+    const texts = numbered("new", 3);
+    await submit(owner, ...texts);
+    await hears(owner, texts.at(-1));
+    link.restore();
+    await assertDelivered(owner, member, texts);
 });
 
 await testFault("a page without a connection shows nobody as online", async (_owner, member, link) => {
