@@ -89,6 +89,7 @@ mesh_sources(
     scheduler/pressure.c
     scheduler/relief.c
     scheduler/task.c
+    scheduler/task_blocking.c
     scheduler/thread_slot.c
     scheduler/trim.c
     scheduler/usage.c

@@ -33,6 +33,10 @@ MUST_CHECK int task_spawn_service(struct runtime *rt, mesh_task_fn fn, void *arg
  * It must not use the spawner's state, which it does not pin. It is a service task if the caller is one. */
 MUST_CHECK int task_spawn_without_effect(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
 
+/* Reserves a coroutine so that the calling handler or task can wait, or returns false at the limit. A handler that has
+ * lost its worker does not rejoin it for this check, so that its retries cannot block the worker. */
+MUST_CHECK bool task_reserve_wait(struct runtime *rt);
+
 /* Starts a detached service task from any thread. It never fails, even while the node stops or is at its limit. */
 void task_start(struct runtime *rt, mesh_task_fn fn, void *arg);
 
