@@ -15,7 +15,7 @@ enum { NS_PER_US = 1000, NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
 
 enum { NOISE_PROCESSES_MAX = 10000, NOISE_FAN_MAX = 10, NOISE_STATE_BYTES_MAX = 1000000 };
 
-/* What a noisy process does in each round. */
+/* The kinds of work that a noisy process does in each round. */
 enum noise_work {
     NOISE_COMPUTE, /* computes */
     NOISE_CHAIN,   /* calls a chain of `fan` processes, each of which computes */

@@ -74,7 +74,7 @@ static int send_bill(mesh_process *self, struct customer *c)
     return rc;
 }
 
-/* The monthly reminder invokes this, and so may anybody who wants the bill at once. */
+/* The monthly reminder invokes this, and a caller may invoke it to get the bill at once. */
 int customer_bill(struct customer *c, mesh_process *self, struct customer *state)
 {
     const int rc = send_bill(self, c);

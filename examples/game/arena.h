@@ -1,4 +1,4 @@
-/* What the callers of the game need: its methods, and the search for an opponent. Each region is a capability. */
+/* The interface of the game: its methods, and the search for an opponent. Each region is a capability. */
 #ifndef GAME_ARENA_H
 #define GAME_ARENA_H
 

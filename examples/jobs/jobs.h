@@ -1,4 +1,4 @@
-/* What the callers of the job service need. Each tenant is a capability, with a Queue and a Report of the id "main". */
+/* The interface of the job service. Each tenant is a capability, with a Queue and a Report of the id "main". */
 #ifndef JOBS_JOBS_H
 #define JOBS_JOBS_H
 

@@ -161,7 +161,7 @@ enum { MESH_READY_ };
 typedef void (*mesh_deliver_fn_)(void (*done)(void), void *context, int error, const mesh_result *reply,
                                  const void *result);
 
-/* What distinguishes another form from mesh_invoke. The numbers and the layout are part of the ABI. Internal. */
+/* The form of a typed call, and its extra arguments. The numbers and the layout are part of the ABI. Internal. */
 typedef struct mesh_form_ {
     enum { MESH_FORM_WAITS_, MESH_FORM_ALL_, MESH_FORM_ASYNC_, MESH_FORM_QUEUED_ } kind_;
     bool has_key_;

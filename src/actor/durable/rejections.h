@@ -21,7 +21,7 @@ struct rejections {
     struct rejection {
         _Atomic uint64_t alone_until_ns;
         _Atomic uint64_t message; /* the identity of the saved message to blame, or 0 */
-        char *_Atomic why;        /* the text of the error, or NULL; whoever takes it by an exchange owns it */
+        char *_Atomic why;        /* the text of the error, or NULL; the thread that exchanges it for NULL owns it */
     } slots[REJECTIONS_SLOTS];
 };
 

@@ -51,7 +51,7 @@ struct jwt_keys {
 /* Parses the text of a key file. On failure, returns NULL with a reason. A failed allocation aborts. */
 struct jwt_keys *jwt_keys_parse(mesh_bytes text, mesh_reason *reason);
 
-/* Like jwt_keys_parse, for the JWK Set of a provider. Anybody can read that set, so its secrets and private keys are
+/* Like jwt_keys_parse, for the JWK Set of a provider. That set is public, so its secrets and private keys are
  * skipped. */
 struct jwt_keys *jwt_keys_parse_published(mesh_bytes text, mesh_reason *reason);
 

@@ -22,7 +22,7 @@ struct postgres_primary {
 
     /* Guarded by the store's lock. */
     pthread_cond_t requested, searched;
-    struct postgres_expected expected; /* what probes expect; each search reads its `batches` anew */
+    struct postgres_expected expected; /* the probes' expected answers; each search rereads its `batches` */
     uint32_t connect_ms;
     bool has_several_hosts, is_requested;
     uint64_t begun, ended, succeeded; /* the numbers of the last searches that have begun, ended and succeeded */

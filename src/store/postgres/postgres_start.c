@@ -178,8 +178,8 @@ static int postgres_check_hidden(struct postgres *p, const PGresult *stores, int
     return MESH_OK;
 }
 
-/* Looks for other stores in the database. One that is not on the search_path belongs to somebody else, unless the path
- * has changed. So it is reported only when a new store has just been created. */
+/* Looks for other stores in the database. One that is not on the search_path belongs to another application, unless the
+ * path has changed. So it is reported only when a new store has just been created. */
 static int postgres_find_other_stores(struct postgres *p, bool is_new, store_reason *why)
 {
     PGresult *stores = postgres_ask(p, postgres_other_stores, why);
