@@ -17,8 +17,15 @@ defmodule Default do
     serving = Enum.take([@c, node()], -String.to_integer(count))
     await(serving, fn -> :erpc.call(@c, Mesh, :nodes_for, [:scores]) end)
     await(serving, fn -> Enum.sort(Mesh.nodes_for(:scores)) end)
+    # The views of the nodes differ until each has handled the other's announcement.
+    await(false, fn -> capabilities(program) =~ "views differ" end)
+    IO.write(capabilities(program))
+  end
+
+  @spec capabilities(String.t()) :: String.t()
+  defp capabilities(program) do
     {output, 0} = System.cmd(program, ["capabilities", "--node", "#{@c}"])
-    IO.write(output)
+    output
   end
 
   @spec try_stop(pid) :: :ok | :failed
